@@ -43,3 +43,4 @@ build_ignore:
   - tests/conformance/cases/[!R]*
   - tests/conformance/felix/cases/[!R]*
   - tests/bench
+  - tests/upgrade/releases

@@ -64,7 +64,7 @@
         - name: Report nodes that are not in the plan
           ansible.builtin.set_fact:
             fleet_error: "this node is not in {{ nodenet_plan }}, or could not be planned"
-          when: fleet_expected_plans is not defined
+          when: fleet_expected_plans | length == 0
 
         - name: Report
           ansible.builtin.include_tasks: tasks/report.yml

@@ -2,19 +2,8 @@
 # Loads the expected changes of this node from the plan. Fails if the cluster has changed since the plan.
 - name: Read the plan
   ansible.builtin.set_fact:
-    fleet_plan:
-      plan_format: "{{ plan['plan_format'] | default(0) }}"
-      created: "{{ plan['created'] | default('an unknown time') }}"
-      sha256: "{{ plan['snapshot']['sha256'] | default('', true) }}"
-      expected: "{{ plan['hosts'][inventory_hostname] | default({}) }}"
-  vars:
-    plan: "{{ lookup('ansible.builtin.file', fleet_plan_file) | from_json }}"
-
-- name: Stop if the file is not a plan
-  ansible.builtin.fail:
-    msg: "{{ nodenet_plan }} is not a plan of this version of plan.yml (its format is {{ fleet_plan.plan_format }})"
+    fleet_plan: "{{ fleet_plan_file | metal.nodenet.read_plan(snapshot=fleet_snapshot.path | default('')) }}"
   run_once: true
-  when: fleet_plan.plan_format | int != 1
 
 - name: Stop if the input has changed since the plan
   ansible.builtin.fail:
@@ -26,17 +15,8 @@
   vars:
     fleet_current_sha256: "{{ fleet_snapshot.sha256 if fleet_has_source else '' }}"
   run_once: true
-  when: fleet_plan.sha256 != fleet_current_sha256
+  when: not fleet_plan.same_input
 
 - name: Set the expected changes of this node
   ansible.builtin.set_fact:
-    fleet_expected_plans: "{{ fleet_no_changes | combine(fleet_plan.expected) }}"
-  vars:
-    # Modules that are not in the plan must not change anything.
-    fleet_no_changes:
-      kube_nat_chains: ""
-      calico_masq: ""
-      floating_ip: ""
-      service_loop_block: ""
-      calico_host_ips: ""
-  when: fleet_plan.expected | length > 0
+    fleet_expected_plans: "{{ (fleet_plan_file | metal.nodenet.read_plan(host=inventory_hostname)).expected }}"

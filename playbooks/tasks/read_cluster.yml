@@ -27,7 +27,9 @@
       {{ fleet_files | map('expanduser') | map('realpath') | list if nodenet_cluster_file is defined
          else fleet_inventory_cluster.file | default(omit) }}
     fleet_files: >-
-      {{ nodenet_cluster_file.split(',') if nodenet_cluster_file is string else nodenet_cluster_file }}
+      {{ nodenet_cluster_file if nodenet_cluster_file is not string
+         else [nodenet_cluster_file] if nodenet_cluster_file | expanduser is exists
+         else nodenet_cluster_file.split(',') }}
   run_once: true
   delegate_to: localhost
   become: false

@@ -15,8 +15,7 @@ fleet_by_plan: "{{ not fleet_ignore_plan | default(false) and nodenet_plan | def
 # Use the snapshot of the plan instead of the current cluster.
 fleet_planned_input: "{{ fleet_by_plan and nodenet_planned_input | default(false) | bool }}"
 fleet_planned_snapshot: >-
-  {{ fleet_dir }}/snapshots/cluster-{{
-  (lookup('ansible.builtin.file', fleet_plan_file) | from_json)['snapshot']['sha256'] }}.json.gz
+  {{ fleet_dir }}/snapshots/cluster-{{ (fleet_plan_file | metal.nodenet.read_plan).sha256 }}.json.gz
 # Plans and audits show all effects.
 node_refuse: "{{ [] if fleet_ignore_plan | default(false) else nodenet_refuse | default([]) }}"
 fleet_commit_confirm: "{{ nodenet_commit_confirm | default(true) | bool }}"

@@ -8,14 +8,11 @@ from __future__ import annotations
 import getpass
 import os
 import platform
-import tempfile
 from typing import Any
 
 from ansible.plugins.action import ActionBase
 from ansible.plugins.connection import ConnectionBase
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import AGENT
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive import agent_archive
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module, send_agent
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables, rewrite_messages
 
 
@@ -36,8 +33,8 @@ class ActionModule(ActionBase):
             if state == "armed":
                 arguments.setdefault("controller", _user_and_host())
             if state in ("armed", "present"):
-                arguments["agent"], arguments["agent_sha256"] = self._send_agent(arguments)
-            result: dict[str, Any] = self._execute_module(module_args=arguments, task_vars=task_vars)
+                arguments.update(send_agent(self, arguments))
+            result = execute_module(self, arguments, task_vars)
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
         return rewrite_messages(result, naming_variables(self._task, task_vars or {}))
@@ -47,16 +44,6 @@ class ActionModule(ActionBase):
         # A plugin that does not override reset() connects anew for every command.
         if type(self._connection).reset is not ConnectionBase.reset:
             self._connection.reset()
-
-    def _send_agent(self, arguments: dict[str, Any]) -> tuple[str, str]:
-        """Return the agent's path on the node and its SHA-256."""
-        data, sha256 = agent_archive()
-        with tempfile.NamedTemporaryFile(suffix=".pyz") as file:
-            file.write(data)
-            file.flush()
-            folder = remote_state_dir(arguments).file(AGENT)
-            path, _cached = ensure_on_node(self, file.name, sha256, folder, f"{sha256}.pyz")
-        return path, sha256
 
 
 def _user_and_host() -> str:

@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CAC
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables, rewrite_messages
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder
@@ -65,7 +66,7 @@ class ActionModule(ActionBase):
             super().run(None, variables)
             if arguments.get("cluster") and not boolean(arguments.get("remote_src"), strict=False):
                 source = self._send_cluster_file(arguments)
-            result: dict[str, Any] = self._execute_module(module_args=arguments, task_vars=variables)
+            result = execute_module(self, arguments, variables)
             if source and result.get("traffic"):
                 name_endpoints(result["traffic"], source.pod_names)
             warnings = result.pop(WARNINGS, None)

@@ -16,6 +16,7 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.release import __version__ as ansible_version
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.modules.plan_report import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_files
@@ -43,6 +44,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import print_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import Page, audit_page, plan_page
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_page
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.plan_file import check_replaceable, write_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.readiness import (
     Readiness,
     format_readiness,
@@ -50,8 +52,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.readiness imp
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
 
-#: Version of the format of plan.json. The playbook apply.yml checks it.
-_PLAN_FORMAT = 1
 _TIME = "%Y-%m-%dT%H:%M:%SZ"
 
 display = Display()
@@ -81,9 +81,9 @@ class ActionModule(ActionBase):
                 return _print_audit(audit, snapshot, paths)
             fleet = read_fleet(results, hosts, errors)
             paths = _write_plan(fleet, dest, snapshot) if dest else {}
-        except (ReportError, OSError) as error:
+        except (ReportError, StateError, OSError) as error:
             raise AnsibleActionFail(f"plan_report: {error}") from error
-        table, summary = format_table(fleet), format_summary(fleet)
+        table, summary = format_table(fleet, arguments["details"]), format_summary(fleet)
         return {"changed": False, "table": table, "summary": summary, "groups": group_data(fleet),
                 "differing_hosts": fleet.changed_hosts, "failed_hosts": list(fleet.failed), **paths,
                 **print_report([*table, "", summary, *_page_line(paths)])}
@@ -133,12 +133,12 @@ def _about(snapshot: dict[str, Any]) -> dict[str, str]:
 def _write_plan(fleet: Fleet, folder: Path, snapshot: dict[str, Any]) -> dict[str, str]:
     """Write the files of a plan, and return their paths as return values of the module."""
     about = _about(snapshot)
-    paths = _write_page(plan_page(fleet, about), folder, "plan.html")
-    plan = {"plan_format": _PLAN_FORMAT, "created": about["created"],
-            "snapshot": {key: snapshot.get(key) for key in ("sha256", "source", "path", "services")},
-            "versions": _versions(), **plan_data(fleet)}
     json_path, markdown_path = str(folder / "plan.json"), str(folder / "plan.md")
-    write_private(json_path, (json.dumps(plan, indent=1) + "\n").encode())
+    check_replaceable(json_path)
+    paths = _write_page(plan_page(fleet, about), folder, "plan.html")
+    write_plan(json_path, {"created": about["created"],
+                           "snapshot": {key: snapshot.get(key) for key in ("sha256", "source", "path", "services")},
+                           "versions": _versions(), **plan_data(fleet)})
     write_private(markdown_path, format_markdown(fleet, about).encode())
     return {"plan_json": json_path, "plan_md": markdown_path, **paths}
 

@@ -16,7 +16,9 @@ import socket
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateError, write_atomically
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import write_atomically
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import RUNTIME_RECORD
 
 #: The status of the program that follows the cluster.
 FOLLOW_STATUS = "follow-status"
@@ -27,13 +29,12 @@ _SO_NETNS_COOKIE = 71
 
 
 def read_runtime_file(name: str) -> Mapping[str, Any]:
-    """Return the content of a file; nothing if it does not exist or is damaged."""
+    """Return the content of a file; nothing if it does not exist or cannot be read."""
     try:
         with open(_path(name), encoding="utf-8") as file:
-            found = json.load(file)
-    except (OSError, ValueError):
+            return RUNTIME_RECORD.read(json.load(file), file.name)
+    except (OSError, ValueError, StateError):
         return {}
-    return found if isinstance(found, dict) else {}
 
 
 def write_runtime_file(name: str, content: Mapping[str, Any]) -> None:
@@ -41,7 +42,7 @@ def write_runtime_file(name: str, content: Mapping[str, Any]) -> None:
     with contextlib.suppress(OSError, StateError):
         if content:
             os.makedirs(_FOLDER, mode=0o700, exist_ok=True)
-            write_atomically(_path(name), json.dumps(content).encode())
+            write_atomically(_path(name), json.dumps(RUNTIME_RECORD.stamp(content)).encode())
         else:
             os.unlink(_path(name))
 

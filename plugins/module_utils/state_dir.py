@@ -14,7 +14,14 @@ import os
 import tempfile
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import Format, NewerFormatError, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import (
+    CACHED_RESULT,
+    FOLLOW_OPTIONS,
+    GUARD_RECORD,
+    LAST_APPLIED,
+    ROLLBACK_SNAPSHOT,
+)
 
 DEFAULT_PATH = "/var/lib/nodenet"
 
@@ -37,12 +44,11 @@ FOLLOW = "follow"
 LOCK = "lock"
 LOG = "guard.log"
 
+#: The format of the JSON files in each folder, except for snapshots.
+_FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, PREVIOUS: GUARD_RECORD,
+            FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
 #: Prefix of temporary files.
 _TEMPORARY = ".new-"
-
-
-class StateError(NetfilterError):
-    """The state directory, or a file in it, cannot be used or does not allow the operation."""
 
 
 class StateDir:
@@ -92,7 +98,7 @@ class StateDir:
             self.remove(folder, name)
 
     def read_json(self, *parts: str) -> dict[str, Any] | None:
-        """Return the JSON object in a file; None if the file does not exist. Raises ``StateError`` if it is damaged."""
+        """Return a JSON file in the current format; None if it does not exist. Raises ``StateError``."""
         path = self.file(*parts)
         try:
             with open(path, encoding="utf-8", errors="surrogateescape") as file:
@@ -103,13 +109,34 @@ class StateDir:
             raise StateError(f"{path} cannot be read: {error.strerror}") from None
         except ValueError as error:
             raise StateError(f"{path} is damaged: {error}. Read docs/runbook.md before you remove it") from None
-        if not isinstance(value, dict):
-            raise StateError(f"{path} is damaged: it has no JSON object. Read docs/runbook.md before you remove it")
-        return value
+        return _format_of(*parts).read(value, path)
 
     def write_json(self, value: dict[str, Any], *parts: str) -> None:
-        """Write a JSON object to a file, atomically and durably."""
-        self.write(json.dumps(value, sort_keys=True, separators=(",", ":")).encode() + b"\n", *parts)
+        """Write a JSON file with the version of its format, atomically and durably."""
+        self.check_version(*parts)
+        content = _format_of(*parts).stamp(value)
+        self.write(json.dumps(content, sort_keys=True, separators=(",", ":")).encode() + b"\n", *parts)
+
+    def check_version(self, *parts: str) -> None:
+        """Raise ``NewerFormatError`` if a newer release wrote a JSON file. Other faults are left to its reader."""
+        # A snapshot has many megabytes. Keys are written in sorted order, so the end usually has the version.
+        end = b',"version":%d}\n' % _format_of(*parts).version
+        with contextlib.suppress(OSError), open(self.file(*parts), "rb") as file:
+            file.seek(-len(end), os.SEEK_END)
+            if file.read() == end:
+                return
+        try:
+            self.read_json(*parts)
+        except StateError as error:
+            if isinstance(error, NewerFormatError):
+                raise
+
+    def check_versions(self) -> None:
+        """Raise ``NewerFormatError`` if a newer release wrote any file that the node agent needs."""
+        for folder in (APPLIED, PENDING, GUARD, PREVIOUS, FOLLOW):
+            for name in self.names(folder):
+                if name.endswith(".json"):
+                    self.check_version(folder, name)
 
     def write(self, data: bytes, *parts: str) -> None:
         """Write a file, atomically and durably."""
@@ -157,6 +184,10 @@ def write_atomically(path: str, data: bytes, mode: int = 0o600) -> None:
             with contextlib.suppress(OSError):
                 os.unlink(temporary)
         raise StateError(f"{path} cannot be written: {error.strerror}") from None
+
+
+def _format_of(folder: str, name: str) -> Format:
+    return ROLLBACK_SNAPSHOT if name == "snapshot.json" else _FORMATS[folder]
 
 
 def _check_permissions(path: str) -> None:

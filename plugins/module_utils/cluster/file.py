@@ -16,6 +16,8 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import typed_items
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT
 
 _GZIP_MAGIC = b"\x1f\x8b"
 #: A malicious gzip file of a few megabytes can fill the memory. The largest clusters need a tenth of this limit.
@@ -117,6 +119,10 @@ def list_items(path: str, documents: Iterable[Any]) -> list[Any]:
     watched: dict[object, Any] = {}
     for part, deleted in _objects_and_lists(path, documents):
         if part["kind"].endswith("List"):
+            try:
+                part = CLUSTER_SNAPSHOT.read(part, path)
+            except StateError as error:
+                raise ClusterFileError(f"cluster: {error}") from None
             if not isinstance(part.get("items"), list):
                 raise ClusterFileError(f"cluster: {path}: {part['kind']} has no list of items")
             items = typed_items(part, part["items"])

@@ -28,8 +28,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
     PENDING,
     PREVIOUS,
     StateDir,
-    StateError,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 #: The number of copies to keep besides those that are in use.
 _KEPT_COPIES = 2
@@ -61,6 +61,9 @@ def with_one_file(params: dict[str, Any]) -> dict[str, Any]:
         return params
     if not paths:
         return {**params, "cluster": None}
+    if os.path.isfile(",".join(paths)):
+        # Ansible splits a text at commas, which can also be part of one path.
+        paths = [",".join(paths)]
     if len(paths) > 1 or os.path.isdir(paths[0]):
         raise ClusterFileError("cluster: with remote_src, this must be one file. Combine several JSON files with cat, "
                                "or let the controller read them")

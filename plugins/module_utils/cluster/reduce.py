@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields 
     KEPT_FIELDS,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT
 
 #: Higher levels take several times as long and save a few percent.
 _GZIP_LEVEL = 6
@@ -45,7 +46,11 @@ def reduce_item(item: dict[str, Any]) -> dict[str, Any] | None:
 
 def compress_items(items: list[Any]) -> bytes:
     """Return a ``v1`` List of the items as JSON with gzip. Equal items give equal bytes."""
-    document = {"apiVersion": "v1", "kind": "List", "items": items}
+    return compress_document(CLUSTER_SNAPSHOT.stamp({"apiVersion": "v1", "kind": "List", "items": items}))
+
+
+def compress_document(document: dict[str, Any]) -> bytes:
+    """Return the bytes of a cluster snapshot of any version."""
     text = json.dumps(document, separators=(",", ":"), sort_keys=True, allow_nan=False)
     return gzip.compress(text.encode(), _GZIP_LEVEL, mtime=0)
 

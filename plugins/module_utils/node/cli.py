@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The command line of the node agent, which runs without Ansible.
 
-    python3 nodenet.pyz --state-dir DIR restore | heal | follow | roll-back --run ID [--deadline TIME] | status
+    python3 nodenet.pyz --state-dir DIR restore | heal | follow | roll-back --run ID [--wait] | status
     python3 nodenet.pyz trace DESTINATION [PORT] [--source ADDRESS] [--protocol NAME] [--saves PATH]
     python3 nodenet.pyz compare BEFORE AFTER [--address ADDRESS]
 
@@ -16,6 +16,7 @@ from __future__ import annotations
 import argparse
 import json
 import sys
+import time
 from collections.abc import Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
@@ -49,6 +50,7 @@ def _parser() -> argparse.ArgumentParser:
     roll_back.add_argument("--run", required=True, help="the run id")
     roll_back.add_argument("--deadline", type=float, metavar="TIME",
                            help="wait until then, unless the run is confirmed; in seconds since 1970")
+    roll_back.add_argument("--wait", action="store_true", help="the same with the deadline of the run's guard")
     trace = commands.add_parser("trace", help="print the rules that a packet meets, and where it arrives")
     trace.add_argument("destination", help="address or network")
     trace.add_argument("destination_port", type=int, nargs="?", help="default: any port")
@@ -98,6 +100,11 @@ def _run(options: argparse.Namespace) -> bool:
             roll_back_unattended,
         )
 
+        if options.wait and options.deadline is None:
+            from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.guard import read_armed
+
+            armed = read_armed(state_dir)
+            options.deadline = armed.deadline if armed else time.time()
         return roll_back_unattended(state_dir, options.run, log, options.deadline)
     if options.command == "follow":
         from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.follow import follow

@@ -19,11 +19,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.guard import ArmedGuard
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.steps import describe_steps, diff_steps
+from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent import check_agent
 from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import locked
 from ansible_collections.metal.nodenet.plugins.module_utils.node.node_agent import SentAgent, install
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import check_numbers
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 Result = dict[str, Any]
 Warn = Callable[[str], None]
@@ -61,7 +63,9 @@ class GuardOptions:
 
 def run(params: Mapping[str, Any], check_mode: bool, warn: Warn) -> Result:
     """Run the module and return its result. Raises ``ValueError`` and ``NetfilterError``."""
-    return STATES[params["state"]](GuardOptions.from_params(params, check_mode), warn)
+    options = GuardOptions.from_params(params, check_mode)
+    options.state_dir.check_versions()
+    return STATES[params["state"]](options, warn)
 
 
 def _arm(options: GuardOptions, warn: Warn) -> Result:
@@ -78,8 +82,8 @@ def _arm(options: GuardOptions, warn: Warn) -> Result:
                  "back now.")
         if options.check_mode:
             return {"changed": True}
-        rollback.finish(state_dir, warn, "the guard had expired, but its timer did not roll back")
         agent = install(state_dir, options.agent)
+        rollback.finish(state_dir, warn, "the guard had expired, but its timer did not roll back")
         new = rollback.arm(state_dir, options.run_id, options.timeout, agent, options.controller, options.lock_timeout)
         return {"changed": True, "guard": new.as_result()}
 
@@ -119,7 +123,9 @@ def _roll_back(options: GuardOptions, _warn: Warn) -> Result:
                           "guard": current.as_result() if current else None,
                           "diff": diff_steps(steps, options.diff_limit)}
         messages: list[str] = []
-        if not options.check_mode and (restored or current or state_dir.exists(*guard.ROLLING_BACK)):
+        if not options.check_mode and (restored or current or guard.is_rolling_back(state_dir)):
+            if current is None:
+                check_agent(state_dir)
             try:
                 # In a process of its own, so that the rollback is completed even if this module is killed.
                 run_to_completion(lambda log: _undo(options, current, log), messages.append)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import gzip
 import hashlib
 import os
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
@@ -17,8 +17,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
     CACHE_SUFFIX,
     PENDING,
     StateDir,
-    StateError,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 #: The modules whose configuration can be stored, in the order in which the node agent runs them.
 MODULE_ORDER = ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block", "calico_host_ips")
@@ -26,7 +26,6 @@ MODULE_ORDER = ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_b
 #: A module's parameters, as Ansible validated them. They are stored as JSON.
 Params = dict[str, Any]
 
-_VERSION = 1
 #: Parameters that concern a single run are not stored. These are their values when the node agent repeats a run.
 _SINGLE_RUN: Params = {"remember": False, "guard": None, "expect_plan": None, "diff_limit": 1, "state_dir": "",
                        "remote_src": True, "cluster_sha256": None, "saves": None, "refuse": []}
@@ -43,14 +42,16 @@ class Configuration(NamedTuple):
     cluster_sha256: str | None = None
     #: What the healer looks at; see ``healing/markers.py``.
     markers: Mapping[str, Any] | None = None
+    #: The options whose values later runs do not inherit; see ``Detection.explicit``. None if they are unknown.
+    explicit: list[str] | None = None
 
     @classmethod
-    def from_params(cls, module: str, params: Mapping[str, Any]) -> Configuration:
+    def from_params(cls, module: str, params: Mapping[str, Any], explicit: Iterable[str]) -> Configuration:
         """Return the configuration of a module that was called with these parameters."""
         if params["state"] == "absent":
             return cls(module, None)
         stored = {name: value for name, value in params.items() if name not in _SINGLE_RUN}
-        return cls(module, stored, params.get("cluster_sha256") or None)
+        return cls(module, stored, params.get("cluster_sha256") or None, explicit=sorted(explicit))
 
     def params_for_rerun(self) -> Params:
         """Return the parameters with which the node agent runs the module."""
@@ -59,16 +60,13 @@ class Configuration(NamedTuple):
     def to_json(self) -> dict[str, Any]:
         """Return the content of the configuration's file."""
         if self.params is None:
-            return {"version": _VERSION, "module": self.module, "removed": True}
-        return {"version": _VERSION, "module": self.module, "params": self.params,
+            return {"module": self.module, "removed": True}
+        return {"module": self.module, "params": self.params, "explicit": self.explicit,
                 "cluster_sha256": self.cluster_sha256, "markers": dict(self.markers or {})}
 
     @classmethod
     def from_json(cls, found: Mapping[str, Any], path: str, module: str) -> Configuration:
         """Read the content of ``path``. Raises ``StateError`` if it is damaged."""
-        if found.get("version") != _VERSION:
-            raise StateError(f"{path}: version {found.get('version')!r} is not supported. Another release wrote the "
-                             "file. Run the module again with remember: true.")
         if found.get("module") != module or module not in MODULE_ORDER:
             raise StateError(f"{path} is damaged: it belongs to module {found.get('module')!r}")
         if found.get("removed") is True:
@@ -76,7 +74,10 @@ class Configuration(NamedTuple):
         params, sha256, markers = found.get("params"), found.get("cluster_sha256"), found.get("markers")
         if not isinstance(params, dict) or not isinstance(markers, dict) or not isinstance(sha256, (str, type(None))):
             raise StateError(f"{path} is damaged: params, cluster_sha256 or markers are missing")
-        return cls(module, params, sha256, markers)
+        explicit = found.get("explicit")
+        if explicit is not None and not (isinstance(explicit, list) and all(isinstance(one, str) for one in explicit)):
+            raise StateError(f"{path} is damaged: explicit is {explicit!r}")
+        return cls(module, params, sha256, markers, explicit)
 
 
 def cluster_copy(state_dir: StateDir, sha256: str) -> str:
@@ -133,7 +134,8 @@ def is_stored(state_dir: StateDir, configuration: Configuration, guarded: bool) 
     module = configuration.module
     stored = ((read(state_dir, PENDING, module) if guarded else None) or read(state_dir, APPLIED, module)
               or Configuration(module, None))
-    return (stored.params, stored.cluster_sha256) == (configuration.params, configuration.cluster_sha256)
+    return ((stored.params, stored.cluster_sha256) == (configuration.params, configuration.cluster_sha256)
+            and stored.explicit in (None, configuration.explicit))
 
 
 def store(state_dir: StateDir, configuration: Configuration, guarded: bool = False,

@@ -12,7 +12,8 @@ import time
 from collections.abc import Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import process
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import LOCK, StateDir, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import LOCK, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 #: Seconds to wait for another program. The first run with a very large cluster takes long.
 WAIT = 60.0

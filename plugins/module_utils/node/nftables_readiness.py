@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from functools import partial
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
@@ -31,7 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness
     calico_mode,
     stale_chains,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.node.session import last_params
+from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import read_earlier_runs
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.rules_reader import Reader, open_reader
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import (
     Detection,
@@ -57,7 +56,7 @@ def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any
     options = RunOptions.from_params(params, check_mode=True)
     with open_reader(KUBE_NAT_CHAINS, params, options) as reader:
         found = KUBE_NAT_CHAINS.detect(
-            params, reader.rules, partial(last_params, StateDir(options.state_dir), options, KUBE_NAT_CHAINS.name))
+            params, reader.rules, read_earlier_runs(StateDir(options.state_dir), KUBE_NAT_CHAINS.name))
         warnings += found.warnings
         results = list(_check(found, reader, warnings))
     findings = merge(one for one in results if isinstance(one, Finding))

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.
     reload_systemd,
     remove_boot_unit,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent import agent_path
 from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import locked
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
     AGENT,
@@ -31,12 +32,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
     PENDING,
     PREVIOUS,
     StateDir,
-    StateError,
     write_atomically,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
-#: The symbolic link to the installed agent. Systemd units use it.
-_LINK = "nodenet.pyz"
 #: Number of agents that are kept. A running agent may still load parts of itself from an older file.
 _KEPT_AGENTS = 2
 
@@ -65,6 +64,7 @@ def agent_arguments() -> dict[str, dict[str, Any]]:
 def run(params: Mapping[str, Any], check_mode: bool, warn: Callable[[str], None]) -> dict[str, Any]:
     """Run the module ``node_agent`` and return its result. Raises ``NetfilterError``."""
     state_dir = StateDir(params["state_dir"])
+    state_dir.check_versions()
     if params["state"] == "absent":
         return _absent(state_dir, check_mode, warn)
     return _present(state_dir, SentAgent.from_params(params), check_mode)
@@ -75,7 +75,7 @@ def _present(state_dir: StateDir, sent: SentAgent, check_mode: bool) -> dict[str
     if changed and not check_mode:
         with locked(state_dir, "module node_agent"):
             install(state_dir, sent)
-    return {"changed": changed, "path": _agent_path(state_dir)}
+    return {"changed": changed, "path": agent_path(state_dir)}
 
 
 def _absent(state_dir: StateDir, check_mode: bool, warn: Callable[[str], None]) -> dict[str, Any]:
@@ -101,15 +101,10 @@ def _check_no_guard(state_dir: StateDir) -> None:
     guard.check_no_rollback(state_dir)
 
 
-def _agent_path(state_dir: StateDir) -> str:
-    """Return the path of the installed agent. It is the same for all versions."""
-    return state_dir.file(AGENT, _LINK)
-
-
 def _is_installed(state_dir: StateDir, sent: SentAgent) -> bool:
     """Return True if the installed agent is the one that was sent."""
     try:
-        with open(_agent_path(state_dir), "rb") as file:
+        with open(agent_path(state_dir), "rb") as file:
             return hashlib.sha256(file.read()).hexdigest() == sent.sha256
     except OSError:
         return False
@@ -134,16 +129,16 @@ def install(state_dir: StateDir, sent: SentAgent) -> str:
         os.unlink(temporary)
     try:
         os.symlink(os.path.basename(path), temporary)
-        os.replace(temporary, _agent_path(state_dir))
+        os.replace(temporary, agent_path(state_dir))
     except OSError as error:
-        raise StateError(f"{_agent_path(state_dir)} cannot be created: {error.strerror}") from None
+        raise StateError(f"{agent_path(state_dir)} cannot be created: {error.strerror}") from None
     _remove_old_agents(state_dir, path)
     return path
 
 
 def _remove_old_agents(state_dir: StateDir, newest: str) -> None:
     armed = guard.read_armed(state_dir)
-    in_use = {newest, _agent_path(state_dir), armed.agent if armed else newest}
+    in_use = {newest, agent_path(state_dir), armed.agent if armed else newest}
     state_dir.remove_unfinished(AGENT)
     # The new agent is installed, so errors here do not matter.
     with contextlib.suppress(OSError):

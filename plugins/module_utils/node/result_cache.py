@@ -23,7 +23,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fin
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration, cluster_copy
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import CachedResult, RunResult
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.table_tool import current_generation
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, StateDir, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 #: Parameters that do not influence the result.
 _IRRELEVANT = ("verify", "lock_timeout")

@@ -12,6 +12,10 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import with_one_file
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent import (
+    AGENT_OUTDATED,
+    OutdatedAgentError,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.node.session import run_session
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleDefinition, RunOptions
@@ -36,6 +40,8 @@ def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **mor
         result = action()
     except ReconcileError as error:
         module.fail_json(msg=str(error), **error.details, **more)
+    except OutdatedAgentError as error:
+        module.fail_json(msg=str(error), changed=False, **{AGENT_OUTDATED: True}, **more)
     except (NetfilterError, ValueError) as error:
         module.fail_json(msg=str(error), changed=False, **more)
     module.exit_json(**result, **more)

@@ -16,7 +16,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.node import last_applied
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.confirm import finish_confirmation
+from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import read_earlier_runs, record_run
 from ansible_collections.metal.nodenet.plugins.module_utils.node.healing.markers import find_markers
+from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent import (
+    check_agent,
+    reads_current_formats,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration, Params
 from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import locked
 from ansible_collections.metal.nodenet.plugins.module_utils.node.result_cache import ResultCache, is_cacheable
@@ -28,21 +33,22 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run_plan import PlanSummary
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import (
     Detection,
+    EarlierRuns,
     ModuleDefinition,
-    ReadParams,
     ReadRules,
     RunOptions,
     StateProvider,
     TableProvider,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, PENDING, StateDir, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 
 def run_session(module: ModuleDefinition, params: Params, options: RunOptions, warn: Callable[[str], None]) -> Params:
     """Run a module and return its result. Raises ``StateError``, and what ``run`` raises."""
     if options.state == "rendered":
-        found = _detect(module, params, list, lambda: None, warn)
+        found = _detect(module, params, list, EarlierRuns(), warn)
         return _with_options(render(options, partial(module.build, found.params, found.objects), warn), found)
     if options.state == "gathered":
         with open_reader(module, params, options) as reader:
@@ -55,8 +61,9 @@ def run_session(module: ModuleDefinition, params: Params, options: RunOptions, w
     with _lock(state_dir, options, module.name):
         if not options.check_mode:
             finish_confirmation(state_dir)
+        earlier = read_earlier_runs(state_dir, module.name, options.guard is not None)
         with open_reader(module, params, options) as reader:
-            found = _detect(module, params, reader.rules, partial(last_params, state_dir, options, module.name), warn)
+            found = _detect(module, params, reader.rules, earlier, warn)
             if found.not_compared:
                 return _not_compared(found, options)
             result = _with_options(_run(module, found, state_dir, options, reader, warn), found)
@@ -72,7 +79,7 @@ def _compare_saved(module: ModuleDefinition, params: Params, options: RunOptions
     # The files have the name of the node.
     params = {**params, "node_name": params.get("node_name") or os.path.basename(saves)}
     with open_reader(module, params, options) as reader:
-        found = _detect(module, params, reader.rules, lambda: None, warn)
+        found = _detect(module, params, reader.rules, EarlierRuns(), warn)
         if found.not_compared:
             return _not_compared(found, options)
 
@@ -86,21 +93,12 @@ def _compare_saved(module: ModuleDefinition, params: Params, options: RunOptions
         return _with_options(run(options, reader, build, warn).result, found)
 
 
-def _detect(module: ModuleDefinition, params: Params, rules: ReadRules, last_params: ReadParams,
+def _detect(module: ModuleDefinition, params: Params, rules: ReadRules, earlier: EarlierRuns,
             warn: Callable[[str], None]) -> Detection:
-    found = module.detect(params, rules, last_params)
+    found = module.detect(params, rules, earlier)
     for warning in found.warnings:
         warn(warning)
     return found
-
-
-def last_params(state_dir: StateDir, options: RunOptions, module: str) -> Params | None:
-    """Return the parameters in the last-applied configuration; None if there is none or it cannot be read."""
-    with contextlib.suppress(StateError):
-        pending = last_applied.read(state_dir, PENDING, module) if options.guard is not None else None
-        stored = pending or last_applied.read(state_dir, APPLIED, module)
-        return stored.params if stored else None
-    return None
 
 
 def _not_compared(found: Detection, options: RunOptions) -> Params:
@@ -116,9 +114,14 @@ def _with_options(result: Params, found: Detection) -> Params:
 
 def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, options: RunOptions, reader: RulesReader,
          warn: Callable[[str], None]) -> Params:
-    configuration = Configuration.from_params(module.name, found.params)
+    configuration = Configuration.from_params(module.name, found.params, found.explicit)
 
     def before_write() -> None:
+        state_dir.check_versions()
+        if options.remember:
+            check_agent(state_dir)
+        if options.guard is not None and found.params.get("mode") == "nftables":
+            _check_guard_covers_nftables(state_dir)
         guard.begin_write(state_dir, options.guard, module.name)
 
     cache, cached = None, None
@@ -133,10 +136,21 @@ def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, option
     done = run(options, reader, partial(module.build, found.params, found.objects), warn, before_write, cached)
     if cache and not (options.check_mode and done.result["changed"]):
         cache.write(done)
+    if not options.check_mode:
+        record_run(module.name, found)
     if not options.remember:
         return done.result
     remembered = _store(state_dir, configuration, options, done, before_write)
     return {**done.result, "remembered": remembered, "changed": done.result["changed"] or remembered}
+
+
+def _check_guard_covers_nftables(state_dir: StateDir) -> None:
+    """Raise ``StateError`` if the guard is of a release that cannot roll back tables of nftables."""
+    armed = guard.read_armed(state_dir)
+    if armed and not reads_current_formats(armed.agent) and not (
+            state_dir.read_json(*guard.SNAPSHOT) or {}).get("nftables"):
+        raise StateError(f"guard: an older release armed the guard of run {armed.run_id}, and cannot roll back mode "
+                         "nftables. Confirm that run or roll it back, then arm a new guard.")
 
 
 def _lock(state_dir: StateDir, options: RunOptions, module: str) -> contextlib.AbstractContextManager[None]:

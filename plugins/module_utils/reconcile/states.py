@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any, NamedTuple, Union
@@ -48,8 +48,15 @@ def common_arguments() -> dict[str, dict[str, Any]]:
 
 #: Returns the current rules of the node.
 ReadRules = Callable[[], Sequence[CurrentRules]]
-#: Returns the module's parameters of the last run that changed the node, None if they are unknown.
-ReadParams = Callable[[], "dict[str, Any] | None"]
+
+
+class EarlierRuns(NamedTuple):
+    """What earlier runs of a module have left on the node. A run inherits options from it, and from the rules."""
+
+    #: The parameters of the last-applied configuration, without those that are not inherited.
+    params: Mapping[str, Any] = {}
+    #: The options that are not inherited, neither from these parameters nor from the rules.
+    explicit: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True)
@@ -164,6 +171,11 @@ class Detection(NamedTuple):
     objects: Sequence[Any] | None = None
     #: Read the module's tables in nftables. The run calls it in the background while it reads the cluster.
     read_tables: Callable[[], KnownTables] | None = None
+    #: The options that later runs must not inherit from this one, because a task or an object has set them. When
+    #: that setting is removed, its value must disappear, too.
+    explicit: Collection[str] = ()
+    #: The options that a running program has told. They are inherited, even if they were explicit earlier.
+    adopted: Collection[str] = ()
 
 
 class ModuleDefinition(NamedTuple):
@@ -179,7 +191,7 @@ class ModuleDefinition(NamedTuple):
     #: Return what the result depends on besides the parameters and the rules. None if results are not cached.
     facts: Callable[[dict[str, Any]], object] | None = None
     #: Detect the options that the user did not set, from the node's rules and the last-applied parameters.
-    detect: Callable[[dict[str, Any], ReadRules, ReadParams], Detection] = lambda params, _rules, _last: Detection(
+    detect: Callable[[dict[str, Any], ReadRules, EarlierRuns], Detection] = lambda params, _rules, _last: Detection(
         params)
     #: Return False if these parameters only concern nftables, so that the node needs no iptables.
     needs_iptables: Callable[[Mapping[str, Any]], bool] = lambda _params: True

@@ -10,6 +10,9 @@ import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import POD_NAMES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 
 
@@ -36,7 +39,7 @@ def write_pod_names(path: str, names: Mapping[str, str], sha256: str) -> None:
     removed = last["removed"] if last["sha256"] == sha256 else last["names"]
     content = {"sha256": sha256, "names": names,
                "removed": {address: name for address, name in removed.items() if address not in names}}
-    write_private(path, json.dumps(content).encode())
+    write_private(path, json.dumps(POD_NAMES.stamp(content)).encode())
 
 
 def read_pod_names(path: str, sha256: str) -> dict[str, str]:
@@ -48,9 +51,11 @@ def read_pod_names(path: str, sha256: str) -> dict[str, str]:
 def _read(path: str) -> dict[str, Any]:
     try:
         with open(path, encoding="utf-8") as file:
-            content = json.load(file)
+            content = POD_NAMES.read(json.load(file), path)
         return {"sha256": str(content["sha256"]), "names": dict(content["names"]), "removed": dict(content["removed"])}
-    except (OSError, ValueError, KeyError, TypeError):
+    except NewerFormatError as error:
+        raise ClusterFileError(str(error)) from None
+    except (OSError, ValueError, KeyError, TypeError, StateError):
         # The names only make results easier to read.
         return {"sha256": "", "names": {}, "removed": {}}
 

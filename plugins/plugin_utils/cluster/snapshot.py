@@ -14,6 +14,8 @@ from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_SERVICES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import (
     file_errors,
     sha256_in_name,
@@ -56,19 +58,21 @@ class SnapshotFolder:
         path = os.path.join(self.path, _LAST)
         try:
             with open(path, encoding="utf-8") as file:
-                names = json.load(file)["services"]
+                names = LAST_SERVICES.read(json.load(file), path)["services"]
             if not isinstance(names, list) or not all(isinstance(name, str) for name in names):
                 raise ValueError("services is not a list of names")
         except FileNotFoundError:
             return set()
-        except (OSError, ValueError, KeyError, TypeError) as error:
+        except NewerFormatError as error:
+            raise ClusterFileError(str(error)) from None
+        except (OSError, ValueError, KeyError, TypeError, StateError) as error:
             raise ClusterFileError(f"{path} cannot be read: {error}. It has the services of the last snapshot. Remove "
                                    "it to skip the check for lost services once") from None
         return set(names)
 
     def accept(self, services: Collection[str], sha256: str) -> None:
         """Save the services that the next snapshot is compared with."""
-        content = {"services": sorted(services), "sha256": sha256}
+        content = LAST_SERVICES.stamp({"services": sorted(services), "sha256": sha256})
         with file_errors("dest"):
             write_private(os.path.join(self.path, _LAST), json.dumps(content).encode())
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from typing import Any, NoReturn
 
 from ansible.errors import AnsibleError
@@ -40,8 +41,13 @@ def find_on_controller(action: Any, option: str, paths: Any) -> list[str]:
 
     Like other modules, this searches relative paths in the directory ``files`` of the role or playbook first.
     """
+    paths = check_type_list(paths)
+    if len(paths) > 1:
+        # Ansible splits a text at commas, which can also be part of one path.
+        with suppress(AnsibleError):
+            return [str(action._find_needle("files", ",".join(map(str, paths))))]
     found = []
-    for path in check_type_list(paths):
+    for path in paths:
         try:
             found.append(str(action._find_needle("files", str(path))))
         except AnsibleError as error:

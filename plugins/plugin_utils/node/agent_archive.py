@@ -8,9 +8,12 @@ from __future__ import annotations
 import functools
 import hashlib
 import io
+import json
 import os
 import zipfile
 from collections.abc import Iterator
+
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AGENT_FORMATS, AGENT_MANIFEST
 
 _SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), os.pardir, os.pardir, "module_utils")
 _PACKAGES = ("ansible_collections", "metal", "nodenet", "plugins")
@@ -43,6 +46,7 @@ def agent_archive() -> tuple[bytes, str]:
 def _files() -> Iterator[tuple[str, bytes]]:
     """Yield the name in the archive and the content of each file."""
     yield "__main__.py", _MAIN
+    yield AGENT_MANIFEST, json.dumps(AGENT_FORMATS).encode()
     for depth in range(1, len(_PACKAGES) + 1):
         yield "/".join((*_PACKAGES[:depth], "__init__.py")), b""
     for folder, _folders, names in os.walk(_SOURCE):

@@ -18,11 +18,13 @@ _HEADER = ("nodes", "module", "changes")
 _SIGNS = {"+": "added", "~": "changed", "-": "removed"}
 #: Maximum width of the first two columns.
 _MAX_WIDTH = 40
+#: Number of chains and sets that a line of details names.
+_MAX_NAMES = 6
 
 
-def format_table(fleet: Fleet) -> list[str]:
+def format_table(fleet: Fleet, details: bool = False) -> list[str]:
     """Return the lines of the table. Effects on traffic have a line only if they are harmful."""
-    rows = [_HEADER, *_rows(fleet, traffic=True)]
+    rows = [_HEADER, *_rows(fleet, traffic=True, details=details)]
     widths = [min(_MAX_WIDTH, max(len(row[column]) for row in rows)) for column in (0, 1)]
     lines = [f"{nodes:<{widths[0]}}  {module:<{widths[1]}}  {text}".rstrip() for nodes, module, text in rows]
     return lines + [f"warning ({compact_hosts(hosts)}): {text}" for text, hosts in fleet.warnings.items()]
@@ -86,7 +88,7 @@ def _traffic(fleet: Fleet) -> Iterator[str]:
             yield f"- and {traffic.count - len(traffic.changes)} more"
 
 
-def _rows(fleet: Fleet, traffic: bool = False) -> Iterator[tuple[str, str, str]]:
+def _rows(fleet: Fleet, traffic: bool = False, details: bool = False) -> Iterator[tuple[str, str, str]]:
     for group in fleet.groups:
         nodes = compact_hosts(group.hosts)
         if not group.changed:
@@ -97,6 +99,9 @@ def _rows(fleet: Fleet, traffic: bool = False) -> Iterator[tuple[str, str, str]]
                 continue
             yield nodes, module.name, format_changes(module)
             nodes = ""
+            for place, names in module.changed_names().items() if details else ():
+                more = f" and {len(names) - _MAX_NAMES} more" if len(names) > _MAX_NAMES else ""
+                yield "", "", f"  {place}: {', '.join(names[:_MAX_NAMES])}{more}"
         total = group.traffic(PLAN) if traffic else None
         for line in harmful_lines(total, PLAN) if total else ():
             yield nodes, "traffic", line

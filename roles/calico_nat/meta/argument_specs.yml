@@ -106,6 +106,8 @@ argument_specs:
             endpoints of OpenStack get rules, as in Felix.
           - Detected by default, from C(floatingIPs), if O(calico_nat_cluster) is
             used. Otherwise V(true).
+          - A node that got floating IPs while the default was V(true) keeps them,
+            with a warning, until you set this option.
         type: bool
       calico_nat_floating_ip_mappings:
         description:
@@ -491,3 +493,29 @@ argument_specs:
           - delivered
           - refused
         default: []
+      calico_nat_masq_dataplane:
+        description:
+          - The dataplane that Calico uses in this cluster. With V(bpf), the eBPF
+            dataplane, Felix needs fewer rules.
+          - M(metal.nodenet.calico_masq) then recognises packets by their mark instead
+            of sets of pools. M(metal.nodenet.floating_ip) creates only the rules
+            for pods that connect to their own external address. M(metal.nodenet.service_loop_block)
+            and M(metal.nodenet.calico_host_ips) create nothing.
+          - Detected by default, from C(bpfEnabled).
+        type: str
+        choices:
+          - iptables
+          - bpf
+      calico_nat_floating_ip_dataplane:
+        description:
+          - The dataplane that Calico uses in this cluster. With V(bpf), the eBPF
+            dataplane, Felix needs fewer rules.
+          - M(metal.nodenet.calico_masq) then recognises packets by their mark instead
+            of sets of pools. M(metal.nodenet.floating_ip) creates only the rules
+            for pods that connect to their own external address. M(metal.nodenet.service_loop_block)
+            and M(metal.nodenet.calico_host_ips) create nothing.
+          - Detected by default, from C(bpfEnabled).
+        type: str
+        choices:
+          - iptables
+          - bpf

@@ -23,6 +23,7 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
         ("cluster", "reconcile"),
         ("runtime_files",),
         ("state_dir", "trace"),
+        ("stored",),
         ("netfilter",),
         ("messages", "memo"),
     ),
@@ -79,8 +80,8 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
         ("session", "node_agent", "packet_trace", "compare_saves"),
         ("follow", "all_rules"),
         ("healing",),
-        ("commit_confirm", "result_cache"),
-        ("lock", "modules"),
+        ("commit_confirm", "result_cache", "earlier_runs"),
+        ("lock", "modules", "installed_agent"),
         ("last_applied",),
     ),
     "node/commit_confirm": (

@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources
     of_process,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import PROGRAMS
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import FIP_DNAT
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
     AUTO,
     METADATA_ADDRESS,
@@ -42,13 +43,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_prog
     nft_tables,
     running_programs,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import Detection, ReadParams, ReadRules
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import (
+    Detection,
+    EarlierRuns,
+    ReadRules,
+)
 
 #: kube-proxy creates this interface in IPVS mode.
 _IPVS_INTERFACE = "kube-ipvs0"
 
 
-def detect(params: dict[str, Any], _rules: ReadRules, _last_params: ReadParams) -> Detection:
+def detect(params: dict[str, Any], rules: ReadRules, earlier: EarlierRuns) -> Detection:
     """Detect the options that have no value in the parameters. Raises ``ValueError`` and ``NetfilterError``."""
     if params["state"] not in ("present", "rendered"):
         return Detection(params)
@@ -64,9 +69,27 @@ def detect(params: dict[str, Any], _rules: ReadRules, _last_params: ReadParams) 
     node_name = node_name_of(params["node_name"] or Configuration(local, warnings).read("felixhostname").value)
     configuration = Configuration([*local, *of_cluster(objects or (), node_name, warnings)], warnings)
     found = _settings(params, configuration, warnings)
+    is_enabled = found["enabled"].value if "enabled" in found else params.get("enabled")
+    if "enabled" in found and not is_enabled and on_node and (params["takeover"] or not felix):
+        found["enabled"] = _keep_floating_ips(found["enabled"], rules, earlier, warnings)
     values = {name: setting.value for name, setting in found.items()}
     return Detection({**params, "node_name": node_name, **values},
-                     {name: setting._asdict() for name, setting in found.items()}, warnings, objects=objects)
+                     {name: setting._asdict() for name, setting in found.items()}, warnings, objects=objects,
+                     explicit=["enabled"] if is_enabled else [])
+
+
+def _keep_floating_ips(disabled: Setting, rules: ReadRules, earlier: EarlierRuns, warnings: list[str]) -> Setting:
+    """Keep floating IPs enabled on a node that got them by default, as in the first release."""
+    if earlier.params.get("enabled"):
+        source = "last-applied configuration"
+    elif "enabled" not in earlier.explicit and any(f"\n-A {FIP_DNAT} " in one.dump.text for one in rules()) and (
+            disabled.source == "default" and not earlier.params):
+        source = "rules on the node"
+    else:
+        return disabled
+    warnings.append(f"enabled: Felix's setting floatingIPs is Disabled ({disabled.source}), but this node keeps its "
+                    f"floating IPs ({source}). Set enabled: true to confirm that, or false to remove them")
+    return Setting(True, source)
 
 
 def reads_node(params: Mapping[str, Any]) -> bool:

@@ -40,7 +40,10 @@ def desired_state(floating_ips: Iterable[FloatingIP], options: FloatingIPOptions
     enabled = [one for one in of_family if options.enabled or one.openstack]
     warnings = []
     if len(enabled) < len(of_family):
-        warnings.append(f"enabled: False ignores {len(of_family) - len(enabled)} floating IPs of {family}")
+        skipped = sorted({one.endpoint for one in of_family if not one.openstack})
+        warnings.append(f"enabled: False ignores {len(of_family) - len(enabled)} floating IPs of {family} "
+                        f"({', '.join(skipped[:3])}{', …' * (len(skipped) > 3)}). To use them, set floatingIPs: "
+                        "Enabled in the FelixConfiguration, or set enabled: true")
     dnat, snat = aggregate(enabled)
     warnings += _conflicts(enabled, dnat, snat)
     if snat and not options.random_fully:

@@ -44,11 +44,16 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import node_families
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import (
+    OtherProgram,
     describe,
     nft_tables,
     running_programs,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import Detection, ReadParams, ReadRules
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import (
+    Detection,
+    EarlierRuns,
+    ReadRules,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.table_tool import (
     KnownTables,
     TableTool,
@@ -57,19 +62,22 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.table_tool
 
 #: The value of ``layout`` that asks for detection. The other options have no value then.
 AUTO = "auto"
-#: The modes in which kube-proxy writes iptables rules. An empty one stands for the default.
+_RUNNING = "running kube-proxy"
 _RULES = "rules on the node"
 
 
-def detect(params: dict[str, Any], rules: ReadRules, last_params: ReadParams) -> Detection:
+def detect(params: dict[str, Any], rules: ReadRules, earlier: EarlierRuns) -> Detection:
     """Detect the options that have no value in the parameters. Raises ``ValueError`` and ``NetfilterError``."""
-    found = _detect(params, rules, last_params)
+    found = _detect(params, rules, earlier)
+    found = found._replace(
+        explicit=[name for name in (LAYOUT, *DEFAULTS) if params[name] not in (None, AUTO)],
+        adopted=[name for name, one in (found.options or {}).items() if one["source"] == _RUNNING])
     if found.read_tables or found.params["mode"] != NFTABLES or params["state"] != "present" or params["saves"]:
         return found
     return found._replace(read_tables=partial(_read_tables, params))
 
 
-def _detect(params: dict[str, Any], rules: ReadRules, last_params: ReadParams) -> Detection:
+def _detect(params: dict[str, Any], rules: ReadRules, earlier: EarlierRuns) -> Detection:
     if params["state"] == "absent":
         return Detection(params)
     if params["state"] == "gathered":
@@ -81,16 +89,17 @@ def _detect(params: dict[str, Any], rules: ReadRules, last_params: ReadParams) -
         return Detection(params, {})
     warnings: list[str] = []
     sources: list[Source] = []
+    processes: list[OtherProgram] = []
     if params["state"] == "present":
         processes = running_programs(PROGRAMS)
         running = ask_proxy(processes) if processes else None
         if running and not params["takeover"] and running.mode not in ("", *_accepted_modes(params)):
             return Detection(params, {}, not_compared=_other_mode(running.mode, params["mode"]))
         if running:
-            sources.append(Source("running kube-proxy", {**running.options, "mode": running.mode},
+            sources.append(Source(_RUNNING, {**running.options, "mode": running.mode},
                                   supported_versions(running.version, warnings)))
         else:
-            sources += _last_applied(last_params())
+            sources += _last_applied(earlier.params)
         if processes and names and not sources:
             warnings.append(f"{describe(processes)}, but does not answer on its metrics address. Its options are "
                             "detected from the rules on the node and from the cluster file")
@@ -106,6 +115,9 @@ def _detect(params: dict[str, Any], rules: ReadRules, last_params: ReadParams) -
             found = _tables_source(tables)
         else:
             found = Source(_RULES, {})
+        if not processes:
+            # These rules may be our own.
+            found = found.without(earlier.explicit)
         sources += _rules_and_cluster(params, found, objects, warnings)
     detection = _combine({**params, "mode": mode}, names, sources, objects, warnings)
     if tables is not None:
@@ -197,11 +209,11 @@ def _is_complete(names: Sequence[str], sources: Sequence[Source]) -> bool:
                for name in names)
 
 
-def _last_applied(params: Mapping[str, Any] | None) -> list[Source]:
-    if not params or params.get(LAYOUT) not in PROXY_VERSIONS:
+def _last_applied(params: Mapping[str, Any]) -> list[Source]:
+    if not params:
         return []
     options = {"mode": params.get("mode", IPTABLES), **{name: params[name] for name in DEFAULTS if name in params}}
-    return [Source("last-applied configuration", options, [params[LAYOUT]])]
+    return [Source("last-applied configuration", options, [one for one in PROXY_VERSIONS if one == params.get(LAYOUT)])]
 
 
 def _other_mode(mode: str, wanted: str) -> str:

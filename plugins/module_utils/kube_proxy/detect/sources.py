@@ -30,6 +30,11 @@ class Source(NamedTuple):
     #: The versions that agree with it, the oldest first. Empty if it does not tell the version.
     versions: Sequence[str] = ()
 
+    def without(self, names: Collection[str]) -> Source:
+        """Return a source that tells nothing about these options."""
+        return Source(self.name, {name: value for name, value in self.options.items() if name not in names},
+                      () if LAYOUT in names else self.versions)
+
 
 def combine(names: Collection[str], sources: Sequence[Source]) -> tuple[dict[str, dict[str, Any]], list[str]]:
     """Return value and source of each of the options ``names``, and warnings about sources that contradict each other.

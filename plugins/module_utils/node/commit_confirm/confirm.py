@@ -11,14 +11,8 @@ from __future__ import annotations
 from ansible_collections.metal.nodenet.plugins.module_utils.node import last_applied
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard, timer
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.guard import ArmedGuard
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
-    APPLIED,
-    GUARD,
-    PENDING,
-    PREVIOUS,
-    StateDir,
-    StateError,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 
 def confirm(state_dir: StateDir, armed: ArmedGuard) -> None:

@@ -11,14 +11,8 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import FOLLOW_STATUS, read_runtime_file
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
-    APPLIED,
-    GUARD,
-    PENDING,
-    PREVIOUS,
-    StateDir,
-    StateError,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 #: Exists while a guard is armed.
 ARMED = (GUARD, "armed.json")
@@ -26,6 +20,8 @@ ARMED = (GUARD, "armed.json")
 CONFIRMED = (GUARD, "confirmed.json")
 #: Exists while the last confirmed run is being rolled back.
 ROLLING_BACK = (GUARD, "rolling-back.json")
+#: The same, and its name in the first release.
+ROLLING_BACK_FILES = (ROLLING_BACK, (GUARD, "returning.json"))
 #: How the last run with a guard ended.
 LAST = (GUARD, "last.json")
 #: The state before the run that is armed, and the modules that have changed it since.
@@ -117,9 +113,14 @@ def begin_write(state_dir: StateDir, run_id: str | None, module: str) -> None:
         state_dir.write_json({"modules": [*modules, module]}, *WRITTEN)
 
 
+def is_rolling_back(state_dir: StateDir) -> bool:
+    """Return True if a rollback of the last confirmed run has begun and not ended."""
+    return any(state_dir.exists(*path) for path in ROLLING_BACK_FILES)
+
+
 def check_no_rollback(state_dir: StateDir) -> None:
     """Raise ``StateError`` if a rollback of the last confirmed run was interrupted."""
-    if state_dir.exists(*ROLLING_BACK):
+    if is_rolling_back(state_dir):
         raise StateError("the rollback of the last confirmed run was interrupted on this node. Finish it first: run "
                          "commit_guard with state rolled_back, or the node agent with restore.")
 
@@ -170,8 +171,7 @@ def status(state_dir: StateDir) -> dict[str, Any]:
         "guard": armed.as_result() if armed else None,
         "last": state_dir.read_json(*LAST),
         "written": state_dir.exists(*WRITTEN),
-        "unfinished": [name for name, path in (("confirmation", CONFIRMED), ("rollback", ROLLING_BACK))
-                       if state_dir.exists(*path)],
+        "unfinished": ["confirmation"] * state_dir.exists(*CONFIRMED) + ["rollback"] * is_rolling_back(state_dir),
         "applied": [name.partition(".")[0] for name in state_dir.names(APPLIED)],
         "pending": [name.partition(".")[0] for name in state_dir.names(PENDING)],
         "previous": state_dir.exists(*PREVIOUS_SNAPSHOT),

@@ -42,7 +42,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import locked
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
 
 Log = Callable[[str], None]
 
@@ -129,7 +130,8 @@ def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_T
     for configuration in configurations:
         last_applied.store(state_dir, configuration)
     restored += describe_configurations(configurations)
-    state_dir.remove(*guard.ROLLING_BACK)
+    for path in guard.ROLLING_BACK_FILES:
+        state_dir.remove(*path)
     log(f"the last confirmed run is rolled back; restored: {', '.join(restored) or 'nothing'}")
 
 
@@ -149,7 +151,7 @@ def finish(state_dir: StateDir, log: Log, reason: str) -> None:
     armed = guard.read_armed(state_dir)
     if armed is not None:
         roll_back(state_dir, armed, reason, log, rebooted=True)
-    if state_dir.exists(*guard.ROLLING_BACK):
+    if guard.is_rolling_back(state_dir):
         log("finishing the interrupted rollback of the last confirmed run")
         roll_back_previous(state_dir, log)
     remove_guard_files(state_dir)
@@ -160,6 +162,7 @@ def roll_back_unattended(state_dir: StateDir, run_id: str, log: Log, deadline: f
 
     ``deadline``: first wait until then (seconds since the epoch). This is the process that replaces a systemd timer.
     """
+    state_dir.check_versions()
     if deadline is None:
         return run_to_completion(lambda tell: _try_to_roll_back(state_dir, run_id, None, tell), log)
     # The clock may be set meanwhile, so use the monotonic one.
@@ -185,6 +188,8 @@ def _read_armed(state_dir: StateDir, run_id: str, deadline: float | None) -> Arm
     """
     try:
         armed = guard.read_armed(state_dir)
+    except NewerFormatError:
+        raise
     except StateError:
         now = time.time()
         return ArmedGuard(run_id, now, deadline or now, timer.available_timer(), agent="")

@@ -29,9 +29,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node import last_app
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.owned import TABLES, OwnedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.tables import read_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir, StateError
-
-_VERSION = 1
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_APPLIED
 
 
 class FamilySnapshot(NamedTuple):
@@ -85,13 +85,13 @@ def read_rules(tools: IptablesTools, backend: str) -> list[CurrentRules]:
 def write_snapshot(state_dir: StateDir, snapshot: Snapshot, path: tuple[str, str]) -> None:
     """Write a snapshot to a file of the state directory."""
     families = {family: {
-        "tables": {backend: {name: table._asdict() for name, table in tables.items() if table.chains}
+        "tables": {backend: {name: {"chains": table.chains, "policies": table.policies}
+                             for name, table in tables.items() if table.chains}
                    for backend, tables in content.tables.items()},
         "sets": {name: {**one._asdict(), "members": sorted(one.members)} for name, one in content.sets.items()},
     } for family, content in snapshot.families.items()}
-    applied = {module: configuration.to_json() for module, configuration in snapshot.applied.items()}
-    state_dir.write_json({"version": _VERSION, "families": families, "applied": applied,
-                          "nftables": dict(snapshot.tables)}, *path)
+    applied = {module: LAST_APPLIED.stamp(one.to_json()) for module, one in snapshot.applied.items()}
+    state_dir.write_json({"families": families, "applied": applied, "nftables": dict(snapshot.tables)}, *path)
 
 
 def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None:
@@ -99,8 +99,6 @@ def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None
     found, file = state_dir.read_json(*path), state_dir.file(*path)
     if found is None:
         return None
-    if found.get("version") != _VERSION:
-        raise StateError(f"{file}: version {found.get('version')!r} is not supported. Another release wrote the file.")
     try:
         families = {family: FamilySnapshot(
             {backend: {name: _read_table(table) for name, table in tables.items()}
@@ -108,8 +106,8 @@ def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None
             {name: CurrentSet(**{**one, "members": frozenset(one["members"])})
              for name, one in content["sets"].items()},
         ) for family, content in found["families"].items()}
-        return Snapshot(families, {module: Configuration.from_json(content, file, module)
-                                   for module, content in found["applied"].items()}, dict(found.get("nftables", {})))
+        return Snapshot(families, {module: Configuration.from_json(LAST_APPLIED.read(content, file), file, module)
+                                   for module, content in found["applied"].items()}, dict(found["nftables"]))
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         raise StateError(f"{file} is damaged: {error!r}") from None
 

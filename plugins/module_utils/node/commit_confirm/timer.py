@@ -20,7 +20,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
     start_detached,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.guard import ARMED, ArmedGuard
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import LOG, StateDir, StateError, write_atomically
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import LOG, StateDir, write_atomically
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 SYSTEMD = "systemd"
 PROCESS = "process"

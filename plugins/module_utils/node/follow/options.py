@@ -11,7 +11,8 @@ from urllib.parse import urlsplit
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import FOLLOW, StateDir, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import FOLLOW, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 CONFIGURATION = (FOLLOW, "configuration.json")
 

@@ -32,6 +32,7 @@ _GRACE_SECONDS = 15.0
 def restore(state_dir: StateDir, log: Log) -> bool:
     """Restore the last confirmed state after a reboot. Return False if a module failed."""
     with locked(state_dir, "restore"):
+        state_dir.check_versions()
         if _is_unfinished(state_dir):
             from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.rollback import finish
 
@@ -63,7 +64,7 @@ def heal(state_dir: StateDir, log: Log) -> bool:
 
 def _is_unfinished(state_dir: StateDir) -> bool:
     """Return True if a guard is armed, or if a confirmation or a rollback was interrupted."""
-    return any(state_dir.exists(*path) for path in (guard.ARMED, guard.CONFIRMED, guard.ROLLING_BACK))
+    return state_dir.exists(*guard.ARMED) or state_dir.exists(*guard.CONFIRMED) or guard.is_rolling_back(state_dir)
 
 
 def _is_damaged(state_dir: StateDir, log: Log) -> bool:

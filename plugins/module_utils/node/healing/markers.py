@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ips
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 if TYPE_CHECKING:
     from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredTable

@@ -19,7 +19,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.modules import 
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.rules_reader import open_reader
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 Log = Callable[[str], None]
 

@@ -9,7 +9,8 @@ from pathlib import Path
 
 import pytest
 from ansible.errors import AnsibleActionFail
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import remote_state_dir
 
 

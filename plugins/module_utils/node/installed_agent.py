@@ -1,0 +1,44 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Ensures that the installed node agent can read what a module is about to store."""
+
+from __future__ import annotations
+
+import json
+import os
+import zipfile
+
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import AGENT, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AGENT_FORMATS, AGENT_MANIFEST
+
+#: The key of a failed result that asks the action plugin to install its agent, and to run the module again.
+AGENT_OUTDATED = "agent_outdated"
+
+
+class OutdatedAgentError(StateError):
+    """The installed agent is too old for the files of this release. Nothing was written."""
+
+
+def agent_path(state_dir: StateDir) -> str:
+    """Return the symbolic link to the installed agent. Systemd units use it."""
+    return state_dir.file(AGENT, "nodenet.pyz")
+
+
+def reads_current_formats(path: str) -> bool:
+    """Return True if the agent in a file reads all formats that this release writes."""
+    try:
+        with zipfile.ZipFile(path) as archive:
+            known = json.loads(archive.read(AGENT_MANIFEST))
+        return all(known[name] >= version for name, version in AGENT_FORMATS.items())
+    except (OSError, KeyError, ValueError, zipfile.BadZipFile):
+        return False
+
+
+def check_agent(state_dir: StateDir) -> None:
+    """Raise ``OutdatedAgentError`` if the node has an agent that does not read the current formats."""
+    path = agent_path(state_dir)
+    if os.path.exists(path) and not reads_current_formats(path):
+        raise OutdatedAgentError(f"the node agent {path} cannot read the files of this release, so nothing was "
+                                 "written. Upgrade it with the module node_agent")

@@ -1,0 +1,31 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""All formats that the collection stores, on nodes and on the controller."""
+
+from __future__ import annotations
+
+from ansible_collections.metal.nodenet.plugins.module_utils.stored import version_1
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import Format
+
+# The state directory of a node.
+LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied])
+ROLLBACK_SNAPSHOT = Format("rollback snapshot", [version_1.rollback_snapshot])
+GUARD_RECORD = Format("guard record")
+CACHED_RESULT = Format("cached result")
+FOLLOW_OPTIONS = Format("follow options")
+#: Files in /run.
+RUNTIME_RECORD = Format("runtime record")
+#: Snapshots on the controller, and their copies on nodes. Each version only adds kinds and fields.
+CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict], key="nodenet_format")
+
+# Only on the controller.
+PLAN = Format("plan", [version_1.plan], key="plan_format")
+LAST_SERVICES = Format("services of the last snapshot")
+POD_NAMES = Format("pod names")
+
+#: The version of each format that the node agent reads.
+AGENT_FORMATS = {one.name: one.version for one in (
+    LAST_APPLIED, ROLLBACK_SNAPSHOT, GUARD_RECORD, FOLLOW_OPTIONS, RUNTIME_RECORD, CLUSTER_SNAPSHOT)}
+#: The file in the archive of a node agent that has its ``AGENT_FORMATS``.
+AGENT_MANIFEST = "formats.json"

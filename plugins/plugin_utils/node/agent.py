@@ -1,0 +1,37 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Sends the node agent to a node, and upgrades an installed one when a module needs that."""
+
+from __future__ import annotations
+
+import tempfile
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent import AGENT_OUTDATED
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import AGENT
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive import agent_archive
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
+
+
+def send_agent(action: Any, arguments: dict[str, Any]) -> dict[str, str]:
+    """Send the agent unless the node has it. Return the module arguments that name it."""
+    data, sha256 = agent_archive()
+    with tempfile.NamedTemporaryFile(suffix=".pyz") as file:
+        file.write(data)
+        file.flush()
+        folder = remote_state_dir(arguments).file(AGENT)
+        path, _cached = ensure_on_node(action, file.name, sha256, folder, f"{sha256}.pyz")
+    return {"agent": path, "agent_sha256": sha256}
+
+
+def execute_module(action: Any, arguments: dict[str, Any], variables: dict[str, Any] | None) -> dict[str, Any]:
+    """Run the module of a task. If the node's agent could not read what it stores, upgrade the agent first."""
+    result: dict[str, Any] = action._execute_module(module_args=dict(arguments), task_vars=variables)
+    if result.get(AGENT_OUTDATED):
+        result = action._execute_module(
+            module_name="metal.nodenet.node_agent", task_vars=variables,
+            module_args={"state_dir": remote_state_dir(arguments).path, **send_agent(action, arguments)})
+        if not result.get("failed"):
+            result = {**action._execute_module(module_args=dict(arguments), task_vars=variables), "changed": True}
+    return result

@@ -1,0 +1,64 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads and writes plan.json."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Mapping
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_document
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.stored import version_1
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT, PLAN
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
+from ansible_collections.metal.nodenet.plugins.plugin_utils.files import sha256_of, write_private
+
+
+def check_replaceable(path: str) -> None:
+    """Raise ``NewerFormatError`` if a newer release wrote the plan at this path."""
+    try:
+        read_plan(path)
+    except StateError as error:
+        if isinstance(error, NewerFormatError):
+            raise
+
+
+def write_plan(path: str, content: Mapping[str, Any]) -> None:
+    """Write a plan. Raises ``OSError``."""
+    plan = PLAN.stamp({**content, "snapshot": {**content["snapshot"], "format": CLUSTER_SNAPSHOT.version}})
+    write_private(path, (json.dumps(plan, indent=1) + "\n").encode())
+
+
+def read_plan(path: str) -> dict[str, Any]:
+    """Return a plan of any release in the current format. Raises ``StateError``."""
+    try:
+        with open(path, encoding="utf-8") as file:
+            stored = json.load(file)
+    except (OSError, ValueError) as error:
+        raise StateError(f"{path} is not a plan: {error}") from None
+    if not isinstance(stored, dict) or PLAN.key not in stored:
+        raise StateError(f"{path} is not a plan: it has no {PLAN.key}. Use the plan.json that plan.yml has written")
+    plan = PLAN.read(stored, path)
+    for key in ("snapshot", "hosts"):
+        if not isinstance(plan.get(key), dict):
+            raise StateError(f"{path} is damaged: {key} is {short_repr(plan.get(key))}")
+    return plan
+
+
+def is_planned_input(plan: Mapping[str, Any], snapshot: str) -> bool:
+    """Return whether a plan was made from the objects in a snapshot. ``snapshot``: its path, empty for none.
+
+    A plan has only the checksum of its snapshot. For an older plan, this builds the snapshot as that release did.
+    """
+    planned = plan["snapshot"].get("sha256")
+    if not planned or not snapshot:
+        return not planned and not snapshot
+    if plan["snapshot"].get("format") == 1:
+        return any(hashlib.sha256(compress_document(one)).hexdigest() == planned
+                   for one in version_1.cluster_snapshots(load_items(snapshot)))
+    return bool(planned == sha256_of(snapshot))
