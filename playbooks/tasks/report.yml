@@ -4,7 +4,7 @@
   metal.nodenet.plan_report:
     results_dir: "{{ nodenet_results_dir }}"
     hosts: "{{ ansible_play_hosts_all }}"
-    errors: "{{ fleet_errors }}"
+    error_variable: fleet_error
     dest: "{{ fleet_dest | default(omit) }}"
     snapshot: "{{ fleet_snapshot if fleet_has_source else {} }}"
     audit: "{{ fleet_audit | default(false) }}"

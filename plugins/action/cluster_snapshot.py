@@ -9,6 +9,7 @@ import json
 from collections import Counter
 from typing import Any
 
+import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
@@ -24,7 +25,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce impor
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.modules.cluster_snapshot import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.recorder import start_recorder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Listing, read_api
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import no_garbage_collection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.overlaps import find_overlaps, read_ranges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import (
@@ -72,7 +74,8 @@ class ActionModule(ActionBase):
         if not 0 <= max_loss <= 100:
             raise ClusterFileError(f"max_service_loss_percent: {max_loss} is not a number from 0 to 100")
         folder = SnapshotFolder(options["dest"])
-        source, items = self._read(options)
+        listings: dict[str, Listing] = {}
+        source, items = self._read(options, listings)
         _check_objects(source, items)
         if not options["allow_empty"]:
             _check_kinds(source, items)
@@ -93,18 +96,22 @@ class ActionModule(ActionBase):
             write_pod_names(beside_snapshot(snapshot.path), pod_names(items), snapshot.sha256)
         if not self._task.check_mode:
             folder.accept(services, snapshot.sha256)
+        with file_errors("record_changes"):
+            changes = start_recorder(C.DEFAULT_LOCAL_TMP, snapshot, options["api"], options["select"], listings) if (
+                options["record_changes"] and listings) else ""
         return {"changed": snapshot.is_new, "source": source, "path": snapshot.path, "sha256": snapshot.sha256,
                 "counts": dict(Counter(item["kind"] for item in reduced)), "services": len(services),
-                "lost_services": {"count": len(lost), "names": lost[:10]}, "overlaps": overlaps, "calico": calico}
+                "lost_services": {"count": len(lost), "names": lost[:10]}, "overlaps": overlaps, "calico": calico,
+                "changes": changes}
 
-    def _read(self, options: dict[str, Any]) -> tuple[str, list[Any]]:
+    def _read(self, options: dict[str, Any], listings: dict[str, Listing]) -> tuple[str, list[Any]]:
         """Return the name of the source and its objects."""
         if options.get("api") is not None:
             for name in ("page_size", "timeout"):
                 if options["api"][name] < 1:
                     raise ClusterFileError(f"api.{name}: {options['api'][name]} is not a positive number")
             warnings: list[str] = []
-            found = read_api(**options["api"], warnings=warnings)
+            found = read_api(**options["api"], warnings=warnings, listings=listings)
             for message in warnings:
                 display.warning(message)
             return found

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+from collections.abc import Mapping, Sequence
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
@@ -16,19 +17,22 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.release import __version__ as ansible_version
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import format_age
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT, PLAN
 from ansible_collections.metal.nodenet.plugins.modules.plan_report import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_files
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import (
-    Audit,
-    format_age,
-    format_audit,
-    read_audit,
+from ansible_collections.metal.nodenet.plugins.plugin_utils.files import check_replaceable, write_private
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, format_audit, read_audit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import (
+    audit_data,
+    merge_audits,
+    slice_stats,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import (
     Fleet,
+    Group,
     ReportError,
     read_fleet,
     read_groups,
@@ -44,7 +48,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import print_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import Page, audit_page, plan_page
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.plan_file import check_replaceable, write_plan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.plan_file import write_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.readiness import (
     Readiness,
     format_readiness,
@@ -66,20 +70,30 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Print the table and return the module's result."""
         super().run(tmp, task_vars)
-        _result, arguments = self.validate_argument_spec(argument_spec=documented_arguments(DOCUMENTATION))
+        _result, arguments = self.validate_argument_spec(argument_spec=documented_arguments(DOCUMENTATION),
+                                                         required_one_of=[("results_dir", "merge")])
         errors = {str(host): str(text) for host, text in arguments["errors"].items()}
-        results = results_folder(arguments["results_dir"])
+        results = results_folder(arguments["results_dir"] or "")
         hosts, snapshot = arguments["hosts"], arguments["snapshot"]
         dest = Path(arguments["dest"]) if arguments["dest"] else None
+        variables = (task_vars or {}).get("hostvars", {})
+        for host in hosts if arguments["error_variable"] else ():
+            # Computing the variables of a host is slow, and node_audit records its own errors.
+            if host in variables and not (results / host / "node_audit.json").exists():
+                errors.setdefault(host, str(variables[host].get(arguments["error_variable"], "")))
         try:
+            if arguments["merge"] is not None:
+                audit, about = merge_audits(arguments["merge"], hosts)
+                return _report_audit(audit, [], {**_about({}), **about}, dest, [])
             if arguments["readiness"]:
                 return _print_readiness(read_readiness(results, hosts, errors))
             if arguments["audit"]:
                 audit = read_audit(results, hosts, errors, datetime.now(timezone.utc))
-                paths = _write_page(audit_page(audit, read_groups(results, audit.differing), _about(snapshot)),
-                                    dest, "verify.html") if dest else {}
-                return _print_audit(audit, snapshot, paths)
+                return _report_audit(audit, read_groups(results, audit.differing), _about(snapshot), dest,
+                                     _file_age(audit, snapshot))
             fleet = read_fleet(results, hosts, errors)
+            if snapshot.get("calico"):
+                _warn_about_calico(fleet, variables)
             paths = _write_plan(fleet, dest, snapshot) if dest else {}
         except (ReportError, StateError, OSError) as error:
             raise AnsibleActionFail(f"plan_report: {error}") from error
@@ -89,13 +103,29 @@ class ActionModule(ActionBase):
                 **print_report([*table, "", summary, *_page_line(paths)])}
 
 
-def _print_audit(audit: Audit, snapshot: dict[str, Any], paths: dict[str, str]) -> dict[str, Any]:
+def _warn_about_calico(fleet: Fleet, variables: Mapping[str, Any]) -> None:
+    """Add a warning for hosts on which an audit would compare more than this plan."""
+    hosts = [host for group in fleet.groups if [one.name for one in group.modules] == ["kube_nat_chains"]
+             for host in group.hosts if host in variables and "node_calico_nat" not in variables[host]]
+    if hosts:
+        fleet.warnings["the cluster has Calico, but its rules are not in this plan. Set node_calico_nat: true to "
+                       "manage them, or false to leave them out of audits, too"] = hosts
+
+
+def _report_audit(audit: Audit, differing: Sequence[Group], about: dict[str, str], dest: Path | None,
+                  notes: Sequence[str]) -> dict[str, Any]:
+    data, paths = audit_data(audit, about), {}
+    if dest:
+        path = str(dest / "verify.json")
+        check_replaceable(path, AUDIT_REPORT)
+        paths = {**_write_page(audit_page(audit, differing, about), dest, "verify.html"), "verify_json": path}
+        write_private(path, (json.dumps(data, indent=1) + "\n").encode())
     *table, summary = format_audit(audit, display.columns)
-    groups = [{"nodes": compact_hosts(hosts), "hosts": list(hosts), **found._asdict()}
-              for found, hosts in audit.groups.items()]
-    return {"changed": False, "table": table, "summary": summary, "groups": groups,
-            "differing_hosts": list(audit.differing), "failed_hosts": list(audit.failed), **paths,
-            **print_report([*table, *_file_age(audit, snapshot), summary, *_page_line(paths)])}
+    groups = [{"nodes": compact_hosts(hosts), "hosts": hosts, "verdict": found.verdict, "version": found.version,
+               "lines": found.lines} for found, hosts in audit.groups.items()]
+    return {"changed": False, "table": table, "summary": summary, "groups": groups, "stats": slice_stats(audit, data),
+            "differing_hosts": audit.differing, "failed_hosts": audit.failed, **paths,
+            **print_report([*table, *notes, summary, *_page_line(paths)])}
 
 
 def _print_readiness(found: Readiness) -> dict[str, Any]:
@@ -134,7 +164,7 @@ def _write_plan(fleet: Fleet, folder: Path, snapshot: dict[str, Any]) -> dict[st
     """Write the files of a plan, and return their paths as return values of the module."""
     about = _about(snapshot)
     json_path, markdown_path = str(folder / "plan.json"), str(folder / "plan.md")
-    check_replaceable(json_path)
+    check_replaceable(json_path, PLAN)
     paths = _write_page(plan_page(fleet, about), folder, "plan.html")
     write_plan(json_path, {"created": about["created"],
                            "snapshot": {key: snapshot.get(key) for key in ("sha256", "source", "path", "services")},

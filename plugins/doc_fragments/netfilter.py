@@ -154,6 +154,11 @@ detected:
   returned: for O(state=present) and O(state=rendered)
   type: dict
   sample: {masquerade_bit: {value: 14, source: running kube-proxy}, insert_mode: {value: insert, source: default}}
+findings:
+  description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
+  returned: in check mode
+  type: list
+  elements: dict
 differences:
   description:
     - What differs, by name. Rules of a Service have the name of its service port, other rules the name of their chain.

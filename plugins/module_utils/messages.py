@@ -31,6 +31,23 @@ class _ShortRepr(reprlib.Repr):
 _short_repr = _ShortRepr()
 
 
+class Notice(str):
+    """A warning or a cause with the code of its finding, so that nothing has to be decided from its text."""
+
+    code: str
+
+    def __new__(cls, code: str, text: str) -> Notice:
+        """Return the text with a code of ``audit/findings.py``."""
+        notice = super().__new__(cls, text)
+        notice.code = code
+        return notice
+
+
+def code_of(text: str, default: str = "warning") -> str:
+    """Return the code of a :class:`Notice`, and ``default`` for any other text."""
+    return text.code if isinstance(text, Notice) else default
+
+
 def short_repr(value: object) -> str:
     """Return the ``repr`` of a value, shortened."""
     return _shorten(_short_repr.repr(value))
@@ -40,10 +57,12 @@ def one_line(text: object) -> str:
     """Return a string, or the message of an exception, on one line, shortened. Other values: see :func:`short_repr`."""
     if not isinstance(text, (str, Exception)):
         return short_repr(text)
-    text = " ".join(str(text)[:4 * _MAX_LENGTH].split())
-    if not text.isprintable():
-        text = "".join(char if char.isprintable() else repr(char)[1:-1] for char in text)
-    return _shorten(text)
+    return _shorten(printable(" ".join(str(text)[:4 * _MAX_LENGTH].split())))
+
+
+def printable(text: str) -> str:
+    """Return a text with escape sequences in place of control characters."""
+    return text if text.isprintable() else "".join(char if char.isprintable() else repr(char)[1:-1] for char in text)
 
 
 def _shorten(text: str) -> str:

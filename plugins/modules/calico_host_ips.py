@@ -117,6 +117,11 @@ detected:
   returned: for O(state=present) and O(state=rendered)
   type: dict
   sample: {masquerade_bit: {value: 14, source: running kube-proxy}, insert_mode: {value: insert, source: default}}
+findings:
+  description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
+  returned: in check mode
+  type: list
+  elements: dict
 differences:
   description:
     - What differs, by name. Rules of a Service have the name of its service port, other rules the name of their chain.
@@ -218,32 +223,14 @@ failed_command:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.module import CALICO_HOST_IPS
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import run_module
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import common_arguments
 
 
 def main() -> None:
     """Run the module."""
-    address = {"address": {"type": "str", "required": True}, "interface": {"type": "str", "required": True}}
-    run_module(AnsibleModule(
-        argument_spec={
-            **common_arguments(),
-            **calico_arguments(),
-            **cluster_arguments(),
-            "workload_prefixes": {"type": "list", "elements": "str"},
-            "exclude_interfaces": {"type": "list", "elements": "str"},
-            "addresses": {"type": "list", "elements": "dict", "options": address},
-            "forward_check": {"type": "bool"},
-            "nodeport_ranges": {"type": "list", "elements": "str"},
-            "iptables_mark_mask": {"type": "str"},
-            "wireguard": {"type": "bool"},
-            "max_ipset_size": {"type": "int"},
-        },
-        supports_check_mode=True,
-    ), CALICO_HOST_IPS)
+    run_module(AnsibleModule(**ARGUMENTS["calico_host_ips"], supports_check_mode=True), CALICO_HOST_IPS)
 
 
 if __name__ == "__main__":

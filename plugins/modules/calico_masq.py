@@ -137,6 +137,11 @@ detected:
   returned: for O(state=present) and O(state=rendered)
   type: dict
   sample: {masquerade_bit: {value: 14, source: running kube-proxy}, insert_mode: {value: insert, source: default}}
+findings:
+  description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
+  returned: in check mode
+  type: list
+  elements: dict
 differences:
   description:
     - What differs, by name. Rules of a Service have the name of its service port, other rules the name of their chain.
@@ -238,35 +243,14 @@ failed_command:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.module import CALICO_MASQ
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import run_module
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import common_arguments
 
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(
-        argument_spec={
-            **common_arguments(),
-            **calico_arguments(),
-            **cluster_arguments(),
-            "pools": {"type": "list", "elements": "dict"},
-            "allow_empty": {"type": "bool", "default": False},
-            "nat_outgoing_address": {"type": "str"},
-            "nat_port_range": {"type": "str"},
-            "interface_filter": {"type": "str"},
-            "exclusions": {"type": "str", "choices": ["pools", "pools_and_hosts"]},
-            "hosts": {"type": "list", "elements": "raw", "default": []},
-            "external_nodes": {"type": "list", "elements": "str"},
-            "feature_detect_override": {"type": "str"},
-            "max_ipset_size": {"type": "int"},
-        },
-        mutually_exclusive=[("pools", "cluster")],
-        required_if=[("state", state, ("pools", "cluster"), True) for state in ("present", "rendered")],
-        supports_check_mode=True,
-    ), CALICO_MASQ)
+    run_module(AnsibleModule(**ARGUMENTS["calico_masq"], supports_check_mode=True), CALICO_MASQ)
 
 
 if __name__ == "__main__":

@@ -140,6 +140,12 @@ options:
       - Relative paths start at the current working directory.
     type: path
     required: true
+  record_changes:
+    description:
+      - With O(api), record all later changes of the objects for M(metal.nodenet.node_audit), until Ansible ends.
+      - A process on the controller watches the API server for this. Without the right to watch, it repeats the lists.
+    type: bool
+    default: false
   allow_empty:
     description:
       - Accept input without any Service. By default, the module fails in this case, because the cause is usually a
@@ -214,6 +220,10 @@ EXAMPLES = r"""
 """
 
 RETURN = r"""
+changes:
+  description: Path of the temporary log of O(record_changes). Empty if nothing is recorded.
+  returned: success
+  type: str
 source:
   description: Paths of the input files, separated by commas, or URL of the API server.
   returned: success

@@ -118,6 +118,11 @@ detected:
   returned: for O(state=present) and O(state=rendered)
   type: dict
   sample: {masquerade_bit: {value: 14, source: running kube-proxy}, insert_mode: {value: insert, source: default}}
+findings:
+  description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
+  returned: in check mode
+  type: list
+  elements: dict
 differences:
   description:
     - What differs, by name. Rules of a Service have the name of its service port, other rules the name of their chain.
@@ -219,33 +224,14 @@ failed_command:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.module import FLOATING_IP
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import run_module
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import common_arguments
 
 
 def main() -> None:
     """Run the module."""
-    mapping = {"external": {"type": "str", "required": True}, "internal": {"type": "str", "required": True},
-               "endpoint": {"type": "str"}}
-    run_module(AnsibleModule(
-        argument_spec={
-            **common_arguments(),
-            **calico_arguments(),
-            **cluster_arguments(),
-            "mappings": {"type": "list", "elements": "dict", "options": mapping},
-            "objects": {"type": "list", "elements": "dict"},
-            "enabled": {"type": "bool"},
-            "metadata_address": {"type": "str"},
-            "feature_detect_override": {"type": "str"},
-            "conntrack_cleanup": {"type": "bool", "default": True},
-        },
-        mutually_exclusive=[("mappings", "objects", "cluster")],
-        required_if=[("state", state, ("mappings", "objects", "cluster"), True) for state in ("present", "rendered")],
-        supports_check_mode=True,
-    ), FLOATING_IP)
+    run_module(AnsibleModule(**ARGUMENTS["floating_ip"], supports_check_mode=True), FLOATING_IP)
 
 
 if __name__ == "__main__":

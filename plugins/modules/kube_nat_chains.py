@@ -244,6 +244,11 @@ detected:
   returned: for O(state=present) and O(state=rendered)
   type: dict
   sample: {masquerade_bit: {value: 14, source: running kube-proxy}, insert_mode: {value: insert, source: default}}
+findings:
+  description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
+  returned: in check mode
+  type: list
+  elements: dict
 differences:
   description:
     - What differs, by name. Rules of a Service have the name of its service port, other rules the name of their chain.
@@ -345,23 +350,14 @@ failed_command:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_arguments
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
+from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import run_module
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import common_arguments
 
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec={**common_arguments(), **cluster_arguments(), **proxy_arguments()},
-        mutually_exclusive=[("cluster", "services"), ("cluster", "endpoint_slices")],
-        required_by={"endpoint_slices": ["services"]},
-        required_if=[("state", state, ("cluster", "services"), True) for state in ("present", "rendered")],
-        supports_check_mode=True,
-    )
-    run_module(module, KUBE_NAT_CHAINS)
+    run_module(AnsibleModule(**ARGUMENTS["kube_nat_chains"], supports_check_mode=True), KUBE_NAT_CHAINS)
 
 
 if __name__ == "__main__":

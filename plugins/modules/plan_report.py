@@ -33,8 +33,14 @@ options:
   results_dir:
     description:
       - Directory with the recorded results, as in C(nodenet_results_dir). The files are C(<host>/<module>.json).
+      - Required unless O(merge) is set.
     type: path
-    required: true
+  merge:
+    description:
+      - Report one audit that consists of these partial results. Each is the path of a C(verify.json), or a value in
+        RV(stats). If several have the same host, the newest one counts.
+    type: list
+    elements: raw
   hosts:
     description:
       - Hosts to report on. Hosts without results count as failed.
@@ -46,9 +52,13 @@ options:
       - Error messages of failed hosts, by host name.
     type: dict
     default: {}
+  error_variable:
+    description:
+      - The name of a host variable that has the error message of a failed host.
+    type: str
   dest:
     description:
-      - Directory for C(plan.json), C(plan.html) and C(plan.md), or for C(verify.html) with O(audit).
+      - Directory for C(plan.json), C(plan.html) and C(plan.md), or for C(verify.json) and C(verify.html) of an audit.
     type: path
   snapshot:
     description:
@@ -145,6 +155,14 @@ html:
   description: Path of C(plan.html), or of C(verify.html) with O(audit).
   returned: with O(dest)
   type: str
+verify_json:
+  description: Path of C(verify.json).
+  returned: with O(dest), for an audit
+  type: str
+stats:
+  description: The audit in a small form for M(ansible.builtin.set_stats), under a key that depends on O(hosts).
+  returned: for an audit
+  type: dict
 plan_json:
   description: Path of C(plan.json).
   returned: with O(dest), without O(audit)

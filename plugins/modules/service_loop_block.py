@@ -96,6 +96,11 @@ detected:
   returned: for O(state=present) and O(state=rendered)
   type: dict
   sample: {masquerade_bit: {value: 14, source: running kube-proxy}, insert_mode: {value: insert, source: default}}
+findings:
+  description: The differences and warnings as findings, as M(metal.nodenet.node_audit) returns them.
+  returned: in check mode
+  type: list
+  elements: dict
 differences:
   description:
     - What differs, by name. Rules of a Service have the name of its service port, other rules the name of their chain.
@@ -197,31 +202,14 @@ failed_command:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_arguments
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.module import SERVICE_LOOP_BLOCK
+from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import run_module
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import common_arguments
 
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(
-        argument_spec={
-            **common_arguments(),
-            **calico_arguments(),
-            **cluster_arguments(),
-            "cidrs": {"type": "list", "elements": "str"},
-            "bgp_configuration": {"type": "raw"},
-            "action": {"type": "str", "choices": ["drop", "reject", "disabled"]},
-            "pools": {"type": "list", "elements": "raw", "default": []},
-            "strict": {"type": "bool", "default": False},
-        },
-        mutually_exclusive=[("cidrs", "bgp_configuration", "cluster")],
-        required_if=[("state", state, ("cidrs", "bgp_configuration", "cluster"), True)
-                     for state in ("present", "rendered")],
-        supports_check_mode=True,
-    ), SERVICE_LOOP_BLOCK)
+    run_module(AnsibleModule(**ARGUMENTS["service_loop_block"], supports_check_mode=True), SERVICE_LOOP_BLOCK)
 
 
 if __name__ == "__main__":

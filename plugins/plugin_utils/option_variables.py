@@ -23,8 +23,12 @@ _MESSAGES = ("msg", "warnings", "exception", "not_compared")
 def naming_variables(task: Any, variables: Mapping[str, Any]) -> Callable[[str], str]:
     """Return a function that names variables instead of options in a message. ``task``: Ansible's object."""
     arguments = (task.get_ds() or {}).get(task.action)
-    names = {option: _variable_of(option, value, variables)
-             for option, value in (arguments.items() if isinstance(arguments, dict) else ())}
+    return replacing_options({option: _variable_of(option, value, variables)
+                              for option, value in (arguments.items() if isinstance(arguments, dict) else ())})
+
+
+def replacing_options(names: Mapping[str, str]) -> Callable[[str], str]:
+    """Return a function that replaces options in a message. ``names``: the variable of each option."""
     names = {option: name for option, name in names.items() if name != option}
     if not names:
         return lambda text: text
@@ -55,6 +59,9 @@ def rewrite_messages(result: dict[str, Any], change: Callable[[str], str]) -> di
     cause = (result.get("differences") or {}).get("cause")
     if cause:
         changed["differences"] = {**result["differences"], "cause": change(cause)}
+    if result.get("findings"):
+        changed["findings"] = [{**one, "evidence": change(one["evidence"])} if "evidence" in one else one
+                               for one in result["findings"]]
     return {**result, **changed}
 
 

@@ -23,7 +23,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
 from ansible_collections.metal.nodenet.plugins.module_utils.node import modules
 from ansible_collections.metal.nodenet.plugins.module_utils.node.session import run_session
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleDefinition, RunOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns, ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_host_ips,
     calico_masq,
@@ -103,8 +105,9 @@ def _run(params: dict[str, Any], entry: ModuleDefinition, warnings: list[str]) -
     for family in params["families"] or FAMILIES:
         for text in result["rendered"][family].values():
             parse_restore_input(text)
-    found = entry.detect(params, list, lambda: None)
-    provider = entry.build(found.params, found.objects)
+    context = RunContext(options, entry.tables)
+    found = entry.detect(params, context, EarlierRuns(), None)
+    provider = entry.build(found.params, found.objects, context)
     desired = {family: provider.desired(family, None) for family in params["families"] or FAMILIES}
     texts, rules, sets = {}, {}, {}
     for family, one in desired.items():

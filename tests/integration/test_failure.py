@@ -15,7 +15,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy import rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import desired
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain, DesiredState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.apply import BATCH
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import BATCH
 from support.builders import endpoint_slice, port_chain, service
 from support.foreign import foreign_part
 from support.node import Node
@@ -173,7 +173,7 @@ def test_a_run_is_undone_after_a_bug_in_this_program(kube_node: Node, monkeypatc
     def faulty(_plans: object) -> None:
         raise RuntimeError("cannot count")
 
-    plan = "ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables_plan"
+    plan = "ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan"
     monkeypatch.setattr(f"{plan}.count_changes", faulty)
     result = kube_node.module(**LARGER)
     assert result["failed"]

@@ -15,7 +15,7 @@ from typing import Any
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile import apply
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables import apply
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
 from support.agent import Agent
 from support.builders import endpoint_slice, service

@@ -9,7 +9,7 @@ import os
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.apply import BATCH
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import BATCH
 from support.builders import endpoint_slice, port_chain, service
 from support.node import Node
 from support.shims import Shims

@@ -6,26 +6,23 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import (
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
+    FELIX_PROGRAMS,
     OtherProgram,
-    interfaces,
-    nft_tables,
-    running_programs,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import StateProvider
-
-#: The names of the processes that can be Felix.
-PROGRAMS = ("calico-node", "calico-felix")
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 #: (family, whether iptables supports --random-fully) to the desired state and warnings.
 Desired = Callable[[str, bool], "tuple[DesiredState, list[str]]"]
 
 
-def state_provider(families: Sequence[str] | None, desired: Desired, absent: Callable[[str], DesiredState],
-                   input_warnings: Sequence[str] = ()) -> StateProvider:
+def state_provider(node: NodeState, families: Sequence[str] | None, desired: Desired,
+                   absent: Callable[[str], DesiredState], input_warnings: Sequence[str] = ()) -> IptablesDataplane:
     """Return the state provider of one manager.
 
     ``families``: those that Felix manages, None for all. Nothing changes in the others. ``input_warnings`` are for runs
@@ -40,14 +37,15 @@ def state_provider(families: Sequence[str] | None, desired: Desired, absent: Cal
         warnings.extend([*input_warnings, *found])
         return state
 
-    return StateProvider(desired_state, lambda family, _current: absent(family), _other_agents, warnings)
+    return IptablesDataplane(desired_state, lambda family, _current: absent(family), partial(other_agents, node),
+                             warnings)
 
 
-def _other_agents() -> list[OtherProgram]:
+def other_agents(node: NodeState) -> list[OtherProgram]:
     """Return the programs in this network namespace that write Calico's rules."""
-    found = running_programs(PROGRAMS)
-    if "calico" in nft_tables():
+    found = node.programs(FELIX_PROGRAMS)
+    if "calico" in node.table_names():
         found.append(OtherProgram("Calico in nftables mode", "nftables table calico"))
-    if "bpfin.cali" in interfaces():
+    if "bpfin.cali" in node.interfaces():
         found.append(OtherProgram("Calico's eBPF dataplane", "interface bpfin.cali"))
     return found

@@ -12,7 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields impor
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Node
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice, short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
     parse_address,
     parse_network,
@@ -23,8 +23,6 @@ _SHOWN = 3
 #: Kubernetes allows no longer names. Comparing long texts takes long.
 _NAME_LENGTH = 253
 
-#: A warning that starts like this means that the rules for local endpoints are wrong. The audit reports it as an error.
-NO_NODE = "node_name: there is no Node "
 
 
 def check_ports(ports: Sequence[ServicePort], nodes: Mapping[str, Node], endpoint_nodes: Collection[str],
@@ -41,7 +39,8 @@ def node_name_warnings(nodes: Mapping[str, Node], endpoint_nodes: Collection[str
     or without a domain, one of the names is wrong.
     """
     if nodes and node_name not in nodes:
-        yield f"{NO_NODE}{nearest_names(node_name, nodes)}. Zone and addresses of this node are unknown"
+        yield Notice("unknown-node", f"node_name: there is no Node {nearest_names(node_name, nodes)}. Zone and "
+                                     "addresses of this node are unknown")
     if endpoint_nodes and node_name not in endpoint_nodes and not (
             node_name in nodes and not any(_same_host(other, node_name) for other in endpoint_nodes)):
         yield (f"node_name: no endpoint is on node {nearest_names(node_name, endpoint_nodes)}. No endpoint counts as "

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Mapping, Sequence
 from functools import lru_cache, partial
 from typing import Any
@@ -29,34 +28,27 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
     read_cluster,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES, PRIMARY, ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import (
-    PROGRAMS,
-    other_proxies,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.rules import rules_provider
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.tables import table_provider
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of, parse_address
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import nft_tables, running_programs
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.rules_reader import RulesReader
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import (
-    ModuleDefinition,
-    Provider,
-    RunOptions,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
 
-_TCP_BE_LIBERAL = "/proc/sys/net/netfilter/nf_conntrack_tcp_be_liberal"
+TCP_BE_LIBERAL = "net/netfilter/nf_conntrack_tcp_be_liberal"
 _LOOPBACK = ("127.0.0.1", "::1")
 _ANY_ADDRESS = {IPV4: "0.0.0.0", IPV6: "::"}
 
 
-def build(params: dict[str, Any], objects: Sequence[Any] | None = None) -> Provider:
+def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
     """Return the desired and the absent state for the module's parameters.
 
     ``objects``: those in the cluster file, if the caller has read them.
@@ -65,7 +57,7 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None = None) -> Provi
     """
     warnings: list[str] = []
     cluster = cluster_for(params, objects, warnings) if params["state"] in ("present", "rendered") else None
-    return provider_for(params, cluster, warnings)
+    return provider_for(params, cluster, warnings, context)
 
 
 def cluster_for(params: Mapping[str, Any], objects: Sequence[Any] | None, warnings: list[str]) -> Cluster:
@@ -81,48 +73,43 @@ def cluster_for(params: Mapping[str, Any], objects: Sequence[Any] | None, warnin
     return cluster
 
 
-def provider_for(params: dict[str, Any], cluster: Cluster | None, warnings: list[str],
-                 memo: Memo = NO_MEMO) -> Provider:
+def provider_for(params: dict[str, Any], cluster: Cluster | None, warnings: list[str], context: RunContext,
+                 memo: Memo = NO_MEMO) -> Dataplane:
     """Return the states for the module's parameters and a cluster; None for ``state: absent`` and ``gathered``.
 
     ``warnings`` receives those of the cluster and of the states. Raises ``ValueError`` and ``NetfilterError``.
     """
-    node_addresses = _node_addresses(params["node_addresses"], on_node=params["state"] != "rendered")
+    node = context.node
+    addresses = _node_addresses(params["node_addresses"], node)
     options = None
     if cluster is not None:
         warnings += cluster.warnings
-        options = _proxy_options(params, cluster, node_addresses)
+        options = options_for(params, cluster, context)
     if params["mode"] == NFTABLES:
-        beside_proxy = _runs_beside_proxy(params)
-        tables = table_provider(params, cluster, options, memo, warnings, node_addresses, beside_proxy)
+        beside_proxy = _runs_beside_proxy(params, context.node)
+        tables = table_provider(params, cluster, options, memo, warnings, node, addresses, beside_proxy)
         if params["state"] == "present" and not beside_proxy:
-            tables = tables._replace(replaces=rules_provider(params, None, None, memo, warnings, node_addresses))
+            tables = tables._replace(replaces=rules_provider(params, None, None, memo, warnings, node, addresses))
         return tables
-    rules = rules_provider(params, cluster, options, memo, warnings, node_addresses)
+    rules = rules_provider(params, cluster, options, memo, warnings, node, addresses)
     replaces_tables = params["state"] == "present" or (params["state"], params["mode"]) == ("absent", AUTO)
-    if replaces_tables and TABLE in nft_tables() and not _runs_beside_proxy(params):
-        rules = rules._replace(replaces=table_provider(params, None, None, memo, warnings, node_addresses))
+    if replaces_tables and TABLE in node.table_names() and not _runs_beside_proxy(params, context.node):
+        rules = rules._replace(replaces=table_provider(params, None, None, memo, warnings, node, addresses))
     return rules
 
 
-def options_for(params: dict[str, Any], cluster: Cluster) -> ProxyOptions:
-    """Return the configuration of kube-proxy on this node. Raises ``ValueError`` and ``NetfilterError``."""
-    return _proxy_options(params, cluster, _node_addresses(params["node_addresses"], on_node=True))
-
-
-def health_check_addresses(params: dict[str, Any], cluster: Cluster) -> list[str]:
+def health_check_addresses(params: dict[str, Any], cluster: Cluster, context: RunContext) -> list[str]:
     """Return the addresses that answer the health checks of load balancers: those of node ports."""
-    options = options_for(params, cluster)
+    options = options_for(params, cluster, context)
     return [address for family in FAMILIES for address in (
         options.nodeport_ips(family) if options.nodeport_networks(family) else [_ANY_ADDRESS[family]])]
 
 
-def facts(params: dict[str, Any]) -> object:
+def facts(params: dict[str, Any], node: NodeState) -> object:
     """Return what the result of a run depends on besides parameters and rules. Does not read the cluster."""
-    on_node = params["state"] != "rendered"
-    replaces_tables = params["mode"] != NFTABLES and TABLE in nft_tables()
-    return [_node_addresses(params["node_addresses"], on_node), _tcp_be_liberal(params["tcp_be_liberal"], on_node),
-            os.uname().nodename, other_proxies(), replaces_tables]
+    replaces_tables = params["mode"] != NFTABLES and TABLE in node.table_names()
+    return [_node_addresses(params["node_addresses"], node), _tcp_be_liberal(params["tcp_be_liberal"], node),
+            node.hostname(), other_proxies(node), replaces_tables]
 
 
 # --- parameters ---
@@ -148,7 +135,7 @@ def _check_kinds(objects: Sequence[Any], source: ClusterFile | None, allow_empty
     return []
 
 
-def _proxy_options(params: dict[str, Any], cluster: Cluster, node_addresses: Sequence[str]) -> ProxyOptions:
+def options_for(params: dict[str, Any], cluster: Cluster, context: RunContext) -> ProxyOptions:
     """Convert the module's parameters, with defaults from the Node object and the node."""
     on_node = params["state"] != "rendered"
     if not on_node and params["node_addresses"] is None and params["nodeport_addresses"] not in ([], [PRIMARY]):
@@ -168,7 +155,7 @@ def _proxy_options(params: dict[str, Any], cluster: Cluster, node_addresses: Seq
         node_name=node_name,
         zone=zone,
         node_ips=node.node_ips if node else {},
-        local_addresses=node_addresses,
+        local_addresses=_node_addresses(params["node_addresses"], context.node),
         nodeport_addresses=params["nodeport_addresses"],
         localhost_nodeports=params["localhost_nodeports"],
         detect_local=detect_local["mode"],
@@ -177,11 +164,11 @@ def _proxy_options(params: dict[str, Any], cluster: Cluster, node_addresses: Seq
         masquerade_all=params["masquerade_all"],
         masquerade_bit=params["masquerade_bit"],
         random_fully=params["random_fully"] != "disabled",
-        tcp_be_liberal=_tcp_be_liberal(params["tcp_be_liberal"], on_node),
+        tcp_be_liberal=_tcp_be_liberal(params["tcp_be_liberal"], context.node),
         provide_mark_drop=params["provide_mark_drop"],
         allowed_external_ips=params["allowed_external_ips"],
         foreign_mark_mask=_mask(params["foreign_mark_mask"]),
-        is_programmed=partial(_is_programmed, lru_cache(maxsize=None)(partial(_proxy_chains, params))),
+        is_programmed=partial(_is_programmed, lru_cache(maxsize=None)(partial(_proxy_chains, params, context))),
     )
 
 
@@ -190,18 +177,18 @@ def _is_programmed(chains: Callable[[], frozenset[str] | None], *endpoint: str) 
     return found is None or endpoint_chain(*endpoint) in found
 
 
-def _proxy_chains(params: Mapping[str, Any]) -> frozenset[str] | None:
+def _proxy_chains(params: Mapping[str, Any], context: RunContext) -> frozenset[str] | None:
     """Return the chains of a kube-proxy that this run does not replace; None if there is none."""
-    if not _runs_beside_proxy(params):
+    if not _runs_beside_proxy(params, context.node):
         return None
-    with RulesReader(RunOptions.from_params(params, check_mode=True), TABLES, PhaseTimer()) as reader:
-        return frozenset(name for one in reader.rules() for name in one.dump.tables["nat"].chains)
+    return frozenset(name for one in context.rules() if "nat" in one.dump.tables
+                     for name in one.dump.tables["nat"].chains)
 
 
-def _runs_beside_proxy(params: Mapping[str, Any]) -> bool:
+def _runs_beside_proxy(params: Mapping[str, Any], node: NodeState) -> bool:
     """Return whether the rules are compared with those of a kube-proxy."""
     return params["state"] == "present" and bool(
-        params["saves"] or (not params["takeover"] and running_programs(PROGRAMS)))
+        params["saves"] or (not params["takeover"] and node.programs(PROXY_PROGRAMS)))
 
 
 def _pod_cidrs(node_name: str, nodes: Mapping[str, Node]) -> Sequence[str]:
@@ -214,24 +201,18 @@ def _pod_cidrs(node_name: str, nodes: Mapping[str, Node]) -> Sequence[str]:
     return node.pod_cidrs
 
 
-def _node_addresses(given: list[str] | None, on_node: bool) -> list[str]:
+def _node_addresses(given: list[str] | None, node: NodeState) -> list[str]:
     """Return the given addresses in canonical form and loopback addresses; by default those of the node."""
     if given is None:
-        return local_addresses() if on_node else list(_LOOPBACK)
+        return node.addresses() or list(_LOOPBACK)
     # ProxyOptions reports invalid addresses.
     addresses = [parse_address(text).text if family_of(text) else text for text in given]
     return [*addresses, *(address for address in _LOOPBACK if address not in addresses)]
 
 
-def _tcp_be_liberal(given: bool | None, on_node: bool) -> bool:
+def _tcp_be_liberal(given: bool | None, node: NodeState) -> bool:
     """Return the given value; by default that of the node's sysctl."""
-    if given is not None or not on_node:
-        return bool(given)
-    try:
-        with open(_TCP_BE_LIBERAL, encoding="ascii") as file:
-            return file.read().strip() not in ("", "0")
-    except OSError:
-        return False
+    return node.sysctl(TCP_BE_LIBERAL) not in ("", "0") if given is None else given
 
 
 def _mask(text: str) -> int:
@@ -242,4 +223,4 @@ def _mask(text: str) -> int:
 
 
 KUBE_NAT_CHAINS = ModuleDefinition("kube_nat_chains", TABLES, build, partial(absent_state, shared_with_kubelet=True),
-                                   facts, detect, lambda params: params["mode"] != NFTABLES)
+                                   detect, facts)

@@ -15,8 +15,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.service_chains import probability
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import ChainWrite, TablePlan
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.apply import PlannedChange
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import changed_without_counters
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import PlannedChange
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import (
+    changed_without_counters,
+)
 
 _POLICY_PREFIXES = ("KUBE-SVC-", "KUBE-SVL-")
 _no_endpoints = re.compile(r' has no (?:local )?endpoints" ').search

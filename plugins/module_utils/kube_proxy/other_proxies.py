@@ -5,14 +5,11 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import (
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
+    PROXY_PROGRAMS,
     OtherProgram,
-    interfaces,
-    running_programs,
 )
-
-#: kube-proxy, and programs that contain it.
-PROGRAMS = ("kube-proxy", "kubelite", "k3s-server", "k3s-agent")
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 #: Interfaces that only a certain proxy creates.
 _INTERFACES = {
@@ -23,10 +20,10 @@ _INTERFACES = {
 }
 
 
-def other_proxies() -> list[OtherProgram]:
+def other_proxies(node: NodeState) -> list[OtherProgram]:
     """Return the other proxies in this network namespace."""
-    proxies = running_programs(PROGRAMS)
-    existing = interfaces()
+    proxies = node.programs(PROXY_PROGRAMS)
+    existing = node.interfaces()
     proxies += [OtherProgram(name, f"interface {interface}") for interface, name in _INTERFACES.items()
                 if interface in existing]
     return proxies

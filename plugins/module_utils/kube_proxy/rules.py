@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_differences
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import (
     FORWARD,
     chain_titles,
@@ -33,11 +33,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import StateProvider
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 
 def rules_provider(params: Mapping[str, Any], cluster: Cluster | None, options: ProxyOptions | None, memo: Memo,
-                   warnings: list[str], node_addresses: Sequence[str]) -> StateProvider:
+                   warnings: list[str], node: NodeState, node_addresses: Sequence[str]) -> IptablesDataplane:
     """Return the provider for a cluster and options; without them, it has no desired state.
 
     ``warnings`` receives those of the states.
@@ -46,10 +47,11 @@ def rules_provider(params: Mapping[str, Any], cluster: Cluster | None, options: 
     if cluster is not None and options is not None:
         desired = partial(_desired_state, warnings, cluster, options, memo)
     absent = partial(_absent_state, warnings, params["state"])
-    provider = StateProvider(desired, absent, other_proxies, warnings, titles=chain_titles, service_of=port_name_in,
-                             node_addresses=node_addresses, pods=(params["detect_local"] or {}).get("cidrs") or ())
+    provider = IptablesDataplane(desired, absent, partial(other_proxies, node), warnings, titles=chain_titles,
+                                 service_of=port_name_in, node_addresses=node_addresses,
+                                 pods=(params["detect_local"] or {}).get("cidrs") or ())
     if params["state"] == "present":
-        provider = provider._replace(differences=partial(explain_differences, params))
+        provider = provider._replace(differences=partial(explain_rules, params, node))
     if params["conntrack_cleanup"]:
         provider = provider._replace(stale_flows=partial(_stale_flows, cluster, node_addresses))
     return provider

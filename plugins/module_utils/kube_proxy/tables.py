@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import (
     has_endpoint,
@@ -29,11 +30,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.memo import Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import TableProvider
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.dataplane import NftablesDataplane
 
 
 def table_provider(params: Mapping[str, Any], cluster: Cluster | None, options: ProxyOptions | None, memo: Memo,
-                   warnings: list[str], node_addresses: Sequence[str], beside_proxy: bool = False) -> TableProvider:
+                   warnings: list[str], node: NodeState, node_addresses: Sequence[str],
+                   beside_proxy: bool = False) -> NftablesDataplane:
     """Return the provider for a cluster and options; without them, it has no desired state.
 
     ``warnings`` receives those of the desired state. ``beside_proxy``: a running kube-proxy has written the tables.
@@ -42,8 +45,11 @@ def table_provider(params: Mapping[str, Any], cluster: Cluster | None, options: 
     if cluster is not None and options is not None:
         desired = partial(_desired_table, cluster, options, memo, warnings, beside_proxy)
     pods = (params["detect_local"] or {}).get("cidrs") or ()
-    provider = TableProvider(names.TABLE, desired, names.is_of_service, names.service_in, other_proxies, warnings,
-                             addresses=partial(known_addresses, pods))
+    provider = NftablesDataplane(names.TABLE, desired, names.is_of_service, names.service_in,
+                                 partial(other_proxies, node), warnings, addresses=partial(known_addresses, pods),
+                                 node_addresses=node_addresses)
+    if cluster is not None:
+        provider = provider._replace(explain=partial(explain_tables, params, node))
     if params["conntrack_cleanup"]:
         provider = provider._replace(stale_flows=partial(_stale_flows, cluster, node_addresses))
     return provider

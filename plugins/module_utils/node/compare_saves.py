@@ -14,7 +14,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import service_in
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.node.all_rules import read_saved_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.node.all_rules import read_all_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import RulesChange, traffic_of
 
@@ -32,9 +33,10 @@ def compare_saves(before: str, after: str, node_addresses: Sequence[str] = ()) -
     Raises ``NetfilterError`` if a file is missing or invalid. The files with IPv6 rules and ipsets may be missing.
     """
     changes = []
+    nodes = SavedState(before), SavedState(after)
     for family in FAMILIES:
         try:
-            found = [read_saved_rules(family, path, node_addresses) for path in (before, after)]
+            found = [read_all_rules(node, family, node_addresses) for node in nodes]
             old, new = (one.combined for one in found)
             changes.append(RulesChange(old, new, _changed_sets(old, new), known_addresses(
                 (), family, [one.table for one in found if one.table is not None])))

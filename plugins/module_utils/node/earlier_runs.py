@@ -11,7 +11,7 @@ back the rules of any earlier run. The last-applied configuration has the same i
 from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.node import last_applied
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import Detection, EarlierRuns
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, PENDING, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError

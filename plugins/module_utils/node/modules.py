@@ -10,7 +10,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.modul
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.module import CALICO_MASQ
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.module import SERVICE_LOOP_BLOCK
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
 
 #: In the order of ``last_applied.MODULE_ORDER``.
 MODULES: dict[str, ModuleDefinition] = {one.name: one for one in (

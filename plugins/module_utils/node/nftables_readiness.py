@@ -31,12 +31,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness
     stale_chains,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import read_earlier_runs
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.rules_reader import Reader, open_reader
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import (
-    Detection,
-    RunOptions,
-    common_arguments,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions, common_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH, StateDir
 
 
@@ -54,11 +51,13 @@ def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any
     arguments = {**common_arguments(), **proxy_arguments()}
     params = {**{name: one.get("default") for name, one in arguments.items()}, **with_one_file(given)}
     options = RunOptions.from_params(params, check_mode=True)
-    with open_reader(KUBE_NAT_CHAINS, params, options) as reader:
-        found = KUBE_NAT_CHAINS.detect(
-            params, reader.rules, read_earlier_runs(StateDir(options.state_dir), KUBE_NAT_CHAINS.name))
-        warnings += found.warnings
-        results = list(_check(found, reader, warnings))
+    context = RunContext(options, KUBE_NAT_CHAINS.tables)
+    context.read_ahead()
+    earlier = read_earlier_runs(StateDir(options.state_dir), KUBE_NAT_CHAINS.name)
+    found = KUBE_NAT_CHAINS.detect(params, context, earlier, None)
+    warnings += found.warnings
+    results = list(_check(found, context, warnings))
+    warnings[:] = map(str, warnings)
     findings = merge(one for one in results if isinstance(one, Finding))
     not_checked = [one for one in results if isinstance(one, NotChecked)]
     return {"changed": False, "ready": not results, "mode": found.params["mode"],
@@ -66,15 +65,15 @@ def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any
             "not_checked": [one._asdict() for one in not_checked], "detected": found.options}
 
 
-def _check(found: Detection, reader: Reader, warnings: list[str]) -> Iterator[Result]:
+def _check(found: Detection, context: RunContext, warnings: list[str]) -> Iterator[Result]:
     if found.not_compared:
         yield NotChecked("mode", "kube-proxy runs in IPVS mode on this node. This report compares iptables mode with "
                          "nftables mode")
         return
     if found.params["mode"] == NFTABLES:
-        yield from stale_chains(reader.rules())
+        yield from stale_chains(context.rules_to_remove())
         return
     source = ClusterFile.from_params(found.params)
     objects = found.objects if source is None or found.objects is not None else read_input(source, warnings)
-    yield from calico_mode(nftables_mode(objects or (), node_name_of(found.params["node_name"])))
-    yield from check_node(found.params, objects or (), reader, warnings)
+    yield from calico_mode(nftables_mode(context.node, objects or (), node_name_of(found.params["node_name"])))
+    yield from check_node(found.params, objects or (), context, warnings)

@@ -11,17 +11,15 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import filtering_nft_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
-from ansible_collections.metal.nodenet.plugins.module_utils.node.all_rules import (
-    AllRules,
-    read_all_rules,
-    read_saved_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import filtering_nft_tables
+from ansible_collections.metal.nodenet.plugins.module_utils.node.all_rules import AllRules, read_all_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables_steps import NftSteps
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.packets import STATES, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.path import trace
@@ -92,9 +90,9 @@ def _read_rules(family: str, params: Mapping[str, Any]) -> tuple[AllRules, list[
     """Return the rules, and notes about rules that the trace does not know."""
     notes: list[str] = []
     if params["saves"]:
-        rules, table = read_saved_rules(family, params["saves"], params["node_addresses"] or ())
+        rules, table = read_all_rules(SavedState(params["saves"]), family, params["node_addresses"] or ())
     else:
-        rules, table = read_all_rules(family)
+        rules, table = read_all_rules(KernelState(), family)
         known = {f"{NFT_FAMILIES[family]} {name}" for name in (*rules.tables, TABLE)}
         others = [name for name in filtering_nft_tables(family) if name not in known]
         if others:

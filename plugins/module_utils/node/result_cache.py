@@ -15,14 +15,19 @@ import hashlib
 import json
 import os
 import zipfile
-from collections.abc import Sequence
 from contextlib import suppress
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import nft_identity
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice, code_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
+    current_generation,
+    nft_identity,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration, cluster_copy
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import CachedResult, RunResult
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.table_tool import current_generation
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import rules_digests
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import module_result
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import RunResult
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
@@ -50,40 +55,35 @@ class ResultCache:
         params = {name: value for name, value in (configuration.params or {}).items() if name not in _IRRELEVANT}
         self._key = _digest([params, facts, _code_version()])
 
-    def read(self) -> CachedResult | None:
-        """Return the cached result of a run with the same input. A damaged file counts as none."""
-        with suppress(StateError):
+    def read(self, context: RunContext) -> RunResult | None:
+        """Return the result of a run with the same input and the same rules. A damaged file counts as none."""
+        try:
             found = self._state_dir.read_json(*self._file) or {}
-            nftables = found.get("nftables")
-            if found.get("key") == self._key and "rules" in found and (
-                    nftables is None or nftables == _identity(current_generation())):
-                return CachedResult(lambda current: _rules_digest(current) == found["rules"],
-                                    list(found.get("warnings", ())), list(found.get("notes", ())))
-        return None
+        except StateError:
+            return None
+        if found.get("key") != self._key or not found.keys() & {"rules", "nftables"}:
+            return None
+        if "nftables" in found and found["nftables"] != nft_identity(current_generation()):
+            return None
+        if "rules" in found and found["rules"] != rules_digests(
+                context.rules_to_remove() if "nftables" in found else context.rules()):
+            return None
+        return RunResult({**module_result(PlanSummary(), (), (), 0, context.timer), "notes": found.get("notes", [])},
+                         [Notice(*one) for one in found.get("warnings", ())])
 
     def write(self, done: RunResult) -> None:
-        """Cache that the next run has nothing to change. Sets have no digest, so runs with sets are not cached."""
-        if done.rules is None or any(state.set_names for state in done.states) or not self._state_dir.exists(CACHE):
+        """Cache that the next run has nothing to change, if the state that this one has left can be recognised."""
+        if not done.plans or any(done.plans[1:]) or not self._state_dir.exists(CACHE):
             return
-        nftables = _identity(done.known_tables.generation) if done.known_tables else None
-        if done.tables and nftables is None:
-            return
+        content = {"key": self._key, "notes": done.result["notes"],
+                   "warnings": [[code_of(text), text] for text in done.warnings]}
+        for plan in done.plans:
+            identity = plan.identity()
+            if identity is None:
+                return
+            content.update(identity)
         with suppress(StateError):
-            self._state_dir.write_json({"key": self._key, "warnings": list(done.warnings),
-                                        "notes": done.result["notes"], "nftables": nftables,
-                                        "rules": _rules_digest(done.rules)}, *self._file)
-
-
-def _identity(generation: int | None) -> str | None:
-    """Return a text for a state of nftables, so that its tables need not be read; None if the kernel has none."""
-    with suppress(OSError):
-        return None if generation is None else nft_identity(generation)
-    return None
-
-
-def _rules_digest(current: Sequence[CurrentRules]) -> dict[str, str]:
-    return {one.label: " ".join([one.tool.backend, ".".join(map(str, one.tool.version)), one.dump.digest])
-            for one in current}
+            self._state_dir.write_json(content, *self._file)
 
 
 def _code_version() -> object:

@@ -10,6 +10,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import with_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import with_one_file
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent import (
@@ -17,8 +18,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent
     OutdatedAgentError,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node.session import run_session
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleDefinition, RunOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 
 #: The key under which a result has the module's warnings. The action plugin, which displays and records them, does not
 #: get those of ``AnsibleModule.warn`` since ansible-core 2.22.
@@ -30,8 +32,18 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition) -> None:
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     warnings: list[str] = []
-    exit_with(module, lambda: run_session(definition, with_one_file(module.params), RunOptions.from_params(
-        module.params, module.check_mode), warnings.append), **{WARNINGS: warnings})
+    texts: list[str] = []
+
+    def action() -> dict[str, Any]:
+        options = RunOptions.from_params(module.params, module.check_mode)
+        try:
+            result = run_session(definition, with_one_file(module.params), options, warnings.append)
+        finally:
+            # Ansible returns only plain strings.
+            texts.extend(map(str, warnings))
+        return with_findings(definition.name, result, warnings) if options.check_mode and "plan" in result else result
+
+    exit_with(module, action, **{WARNINGS: texts})
 
 
 def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **more: Any) -> None:

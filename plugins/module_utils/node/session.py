@@ -6,13 +6,10 @@
 from __future__ import annotations
 
 import contextlib
-import os
 from collections.abc import Callable
 from functools import partial
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.saved_files import sets_file
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.node import last_applied
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.confirm import finish_confirmation
@@ -25,36 +22,28 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration, Params
 from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import locked
 from ansible_collections.metal.nodenet.plugins.module_utils.node.result_cache import ResultCache, is_cacheable
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import is_interrupted
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import module_result
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.rules_reader import RulesReader, open_reader
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import RunResult, render, run
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run_plan import PlanSummary
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import (
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
     Detection,
     EarlierRuns,
     ModuleDefinition,
-    ReadRules,
-    RunOptions,
-    StateProvider,
-    TableProvider,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.detection import detect_options, result_of_run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import is_interrupted
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import RunResult, run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 
 def run_session(module: ModuleDefinition, params: Params, options: RunOptions, warn: Callable[[str], None]) -> Params:
     """Run a module and return its result. Raises ``StateError``, and what ``run`` raises."""
-    if options.state == "rendered":
-        found = _detect(module, params, list, EarlierRuns(), warn)
-        return _with_options(render(options, partial(module.build, found.params, found.objects), warn), found)
-    if options.state == "gathered":
-        with open_reader(module, params, options) as reader:
-            return run(options, reader, partial(module.build, params, None), warn).result
-    if options.saves:
-        return _compare_saved(module, params, options, options.saves, warn)
+    context = RunContext(options, module.tables)
+    if options.state in ("rendered", "gathered") or options.saves:
+        found = detect_options(module, params, context, EarlierRuns())
+        build = partial(module.build, found.params, found.objects, context)
+        return result_of_run(found, context, warn, lambda: run(context, build, warn).result)
     state_dir = StateDir(options.state_dir)
     if options.guard is not None:
         guard.check_run_id(options.guard)
@@ -62,78 +51,35 @@ def run_session(module: ModuleDefinition, params: Params, options: RunOptions, w
         if not options.check_mode:
             finish_confirmation(state_dir)
         earlier = read_earlier_runs(state_dir, module.name, options.guard is not None)
-        with open_reader(module, params, options) as reader:
-            found = _detect(module, params, reader.rules, earlier, warn)
-            if found.not_compared:
-                return _not_compared(found, options)
-            result = _with_options(_run(module, found, state_dir, options, reader, warn), found)
-            return {**result, "notes": [*reader.notes, *result["notes"]]}
+        found = detect_options(module, params, context, earlier)
+        return result_of_run(found, context, warn, partial(_run, module, found, state_dir, context, warn))
 
 
-def _compare_saved(module: ModuleDefinition, params: Params, options: RunOptions, saves: str,
-                   warn: Callable[[str], None]) -> Params:
-    """Compare the saved rules of another machine. Nothing else is read from this machine, and nothing is stored."""
-    if module.absent_state(IPV4).owned_sets and not os.path.exists(sets_file(saves)):
-        reason = f"{sets_file(saves)} does not exist. Save the output of ipset save there, as root on the node"
-        return _not_compared(Detection(params, not_compared=reason), options)
-    # The files have the name of the node.
-    params = {**params, "node_name": params.get("node_name") or os.path.basename(saves)}
-    with open_reader(module, params, options) as reader:
-        found = _detect(module, params, reader.rules, EarlierRuns(), warn)
-        if found.not_compared:
-            return _not_compared(found, options)
-
-        def build() -> StateProvider:
-            # The programs and flows of this machine are not those of the node.
-            provider = module.build(found.params, found.objects)
-            if isinstance(provider, TableProvider):
-                raise NetfilterError("mode: saved rules can only be compared in iptables mode")
-            return provider._replace(other_programs=lambda: (), stale_flows=lambda _current, _desired: [])
-
-        return _with_options(run(options, reader, build, warn).result, found)
-
-
-def _detect(module: ModuleDefinition, params: Params, rules: ReadRules, earlier: EarlierRuns,
-            warn: Callable[[str], None]) -> Detection:
-    found = module.detect(params, rules, earlier)
-    for warning in found.warnings:
-        warn(warning)
-    return found
-
-
-def _not_compared(found: Detection, options: RunOptions) -> Params:
-    """Return a result without changes in check mode. Otherwise raise ``NetfilterError``."""
-    if not options.check_mode:
-        raise NetfilterError(found.not_compared)
-    return {**module_result(PlanSummary(), (), (), 0, PhaseTimer()), "not_compared": found.not_compared}
-
-
-def _with_options(result: Params, found: Detection) -> Params:
-    return result if found.options is None else {**result, "detected": found.options}
-
-
-def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, options: RunOptions, reader: RulesReader,
+def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, context: RunContext,
          warn: Callable[[str], None]) -> Params:
+    options = context.options
     configuration = Configuration.from_params(module.name, found.params, found.explicit)
 
     def before_write() -> None:
         state_dir.check_versions()
         if options.remember:
             check_agent(state_dir)
-        if options.guard is not None and found.params.get("mode") == "nftables":
+        if options.guard is not None and found.table:
             _check_guard_covers_nftables(state_dir)
         guard.begin_write(state_dir, options.guard, module.name)
 
     cache, cached = None, None
     if module.facts is not None and is_cacheable(state_dir, configuration):
-        cache = ResultCache(state_dir, configuration, module.facts(found.params))
+        cache = ResultCache(state_dir, configuration, module.facts(found.params, context.node))
         # A configuration that is not stored yet needs markers, and an interrupted run has left stale flows.
         stored = not options.remember or last_applied.is_stored(state_dir, configuration, options.guard is not None)
         if stored and not is_interrupted():
-            cached = cache.read()
-    if found.read_tables and not cached:
-        reader.read_tables(found.read_tables)
-    done = run(options, reader, partial(module.build, found.params, found.objects), warn, before_write, cached)
+            cached = cache.read(context)
+    for warning in cached.warnings if cached else ():
+        warn(warning)
+    if found.table and not cached:
+        context.read_ahead(found.table)
+    done = cached or run(context, partial(module.build, found.params, found.objects, context), warn, before_write)
     if cache and not (options.check_mode and done.result["changed"]):
         cache.write(done)
     if not options.check_mode:

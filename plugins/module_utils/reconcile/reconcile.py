@@ -11,8 +11,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import FlowError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector, find_flows
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram, describe
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary, RunPlan
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError, undone_on_failure
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import (
     finish_cleanup,
@@ -21,32 +25,25 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_clean
     recorded_selectors,
     start_cleanup,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import (
-    STOP_FIRST,
-    OtherProgram,
-    describe,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run_plan import PlanSummary, RunPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import check_traffic
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import traffic_of
 
 
-def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]], options: RunOptions,
-              timer: PhaseTimer, warnings: list[str], before_write: Callable[[], None]) -> dict[str, Any]:
+def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]], context: RunContext,
+              before_write: Callable[[], None]) -> dict[str, Any]:
     """Carry out a plan, except in check mode. Return the module's result.
 
-    ``warnings`` receives warnings about the run. ``before_write`` is called before the first change. It raises an
-    exception to prevent it.
+    ``before_write`` is called before the first change. It raises an exception to prevent it.
 
     Raises ``NetfilterError`` before anything is written, and ``ReconcileError`` afterwards. The message says whether
     the node has its old state again.
     """
+    options, timer, warnings = context.options, context.timer, context.warnings
     with timer.phase("plan"):
         if plan and options.expect_plan is not None:
             _check_hash(plan.summary().sha256, options.expect_plan)
-        stale = _stale_flows(plan)
+        stale = _stale_flows(plan) if context.node.is_live else []
     with timer.phase("flows"):
         # This also ensures, before anything is written, that the flows of this node can be read.
         flow_count = len(find_flows(stale))
@@ -60,7 +57,7 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
             result = module_result(plan.summary(), plan.diff(), stale, flow_count, timer)
             if changed and options.check_mode:
                 result["differences"] = plan.differences() if plan else {
-                    "cause": f"{flow_count} connection-tracking flows lead to removed endpoints"}
+                    "cause": Notice("stale-flows", f"{flow_count} connection-tracking flows lead to removed endpoints")}
         if changed and options.check_mode:
             with timer.phase("traffic"):
                 try:
@@ -72,10 +69,10 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
     writes = changed and not options.check_mode
     others = () if options.takeover else other_programs()
     if others:
-        message = f"{describe(others)}. {STOP_FIRST}"
+        message = f"{describe(others)}. Stop it first, or set takeover: true."
         if writes:
             raise NetfilterError(message)
-        warnings.append(message)
+        warnings.append(Notice("other-program", message))
     if not writes:
         return summarize()
     before_write()

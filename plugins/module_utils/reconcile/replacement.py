@@ -9,23 +9,21 @@ import hashlib
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import DataplanePlan, PlanSummary
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables_plan import IptablesPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables_plan import NftablesPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run_plan import PlanSummary, RunPlan
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import RulesChange
 
 
 class Replacement:
     """Implements :class:`RunPlan`. Until the new rules are complete, packets use the old ones."""
 
-    def __init__(self, rules: IptablesPlan, tables: NftablesPlan, to_nftables: bool) -> None:
-        """``rules``, ``tables``: the new rules of one mode, and the removal of those of the other mode."""
-        self._rules, self._tables = rules, tables
-        self._plan: RunPlan = tables if to_nftables else rules
-        self._removal: RunPlan = rules if to_nftables else tables
-        self._cause = f"the rules on the node are those of {'iptables' if to_nftables else 'nftables'} mode"
+    def __init__(self, plan: DataplanePlan, removal: DataplanePlan, context: RunContext) -> None:
+        """``plan``: the new rules of one mode. ``removal``: that of the rules of the other mode."""
+        self._plan, self._removal, self._context = plan, removal, context
 
     def __bool__(self) -> bool:
         return bool(self._plan) or bool(self._removal)
@@ -51,7 +49,8 @@ class Replacement:
 
     def differences(self) -> dict[str, Any]:
         """Return the changes by name, as in the module's result."""
-        return {**(self._plan or self._removal).differences(), "cause": self._cause}
+        return {**(self._plan or self._removal).differences(),
+                "cause": Notice("other-mode", f"the rules on the node are those of {self._removal.name} mode")}
 
     def service_of(self, rule: str) -> str:
         """Return the service that a rule names; empty if it names none."""
@@ -59,7 +58,9 @@ class Replacement:
 
     def rules_changes(self) -> Iterator[RulesChange]:
         """Yield all rules of each family, before and after the run."""
-        return self._tables.changes_with(self._rules.tables_after)
+        for family in self._context.families():
+            rules = read_node_rules(self._context.node, family)
+            yield self._removal.rules_around(self._plan.rules_around(RulesChange(rules, rules)))
 
     def apply(self, summarize: Callable[[], dict[str, Any]], warnings: list[str], undos: list[Undo]) -> dict[str, Any]:
         """Write and verify the new rules, then remove the old ones. Return the result of ``summarize``."""

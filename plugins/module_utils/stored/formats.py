@@ -12,7 +12,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import
 LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied])
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [version_1.rollback_snapshot])
 GUARD_RECORD = Format("guard record")
-CACHED_RESULT = Format("cached result")
+#: A result is valid only for the code that wrote it, so nothing of an older one is kept.
+CACHED_RESULT = Format("cached result", [lambda _old: {}])
 FOLLOW_OPTIONS = Format("follow options")
 #: Files in /run.
 RUNTIME_RECORD = Format("runtime record")
@@ -21,6 +22,7 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict], key="nodenet_format")
 
 # Only on the controller.
 PLAN = Format("plan", [version_1.plan], key="plan_format")
+AUDIT_REPORT = Format("audit report", key="verify_format")
 LAST_SERVICES = Format("services of the last snapshot")
 POD_NAMES = Format("pod names")
 

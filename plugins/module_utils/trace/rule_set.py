@@ -14,9 +14,10 @@ from heapq import merge
 from socket import AF_INET, AF_INET6, inet_ntop
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_routes
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6, CurrentSet, Table
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import Match, Meaning, meanings
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.conditions import (
     Condition,
     conditions_of,
@@ -62,13 +63,14 @@ class Addresses(NamedTuple):
         return cls(union(by_interface.values()), by_interface, union(map(network_ranges, broadcast)))
 
     @classmethod
-    def of_this_node(cls, family: str) -> Addresses:
-        """Read the addresses of this network namespace. Raises ``NetfilterError``."""
+    def of_node(cls, node: NodeState, family: str, more: Iterable[str] = ()) -> Addresses:
+        """Return the addresses of a node, or ``more`` if its state has none. Raises ``NetfilterError``."""
         networks: dict[str, list[str]] = {}
-        for route in local_routes():
+        for route in node.local_routes():
             if route.family == family:
                 networks.setdefault(route.interface, []).append(route.address)
-        return cls.of(family, networks, [one.address for one in local_routes(broadcast=True) if one.family == family])
+        return cls.of(family, networks or {"": [text for text in more if family_of(text) == family]},
+                      [one.address for one in node.local_routes(broadcast=True) if one.family == family])
 
 
 class _Index(NamedTuple):

@@ -62,8 +62,17 @@ KINDS = {
     "WorkloadEndpoint": Kind(("/apis/projectcalico.org/v3/workloadendpoints",)),
 }
 
-#: Takes a path and query parameters, and returns the body of the response. Raises :class:`HttpError`.
-Get = Callable[[str, dict[str, Any]], bytes]
+#: Takes a path and query parameters, and yields the body of the response. Raises :class:`HttpError`.
+Get = Callable[[str, dict[str, Any]], Iterator[bytes]]
+
+
+class Listing(NamedTuple):
+    """All objects of one kind."""
+
+    items: list[Any]
+    #: The path that serves the kind, empty if none does, and the resourceVersion of the list.
+    path: str = ""
+    version: str = ""
 
 
 class HttpError(Exception):
@@ -83,19 +92,21 @@ class ListExpired(Exception):
 
 
 def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[str],
-             **connection: Any) -> tuple[str, list[Any]]:
+             listings: dict[str, Listing] | None = None, **connection: Any) -> tuple[str, list[Any]]:
     """Return the URL of the API server and all objects of these kinds.
 
     ``connection`` has the options of kubernetes.core for the connection. A missing permission is an error for some
-    kinds; for the others, a warning is added. Raises ``ClusterFileError``.
+    kinds; for the others, a warning is added. ``listings`` receives each list. Raises ``ClusterFileError``.
     """
     items: list[Any] = []
     forbidden: dict[str, str] = {}
-    with _private_temporary_files():
-        server, get = _connect(connection, timeout)
+    with connected(connection, timeout) as (server, get):
         for kind in kinds:
             try:
-                items += _read_kind(server, get, kind, page_size)
+                listing = list_kind(server, get, kind, page_size)
+                items += listing.items
+                if listings is not None and listing.path:
+                    listings[kind] = listing
             except Forbidden as error:
                 forbidden[kind] = str(error)
     for kind, message in forbidden.items():
@@ -111,27 +122,29 @@ def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[
 
 
 @contextmanager
-def _private_temporary_files() -> Iterator[None]:
-    """Delete the temporary files of the Kubernetes client, which can contain keys from a kubeconfig.
+def connected(connection: Mapping[str, Any], timeout: int) -> Iterator[tuple[str, Get]]:
+    """Yield the URL of the server and a function for requests. Raises ``ClusterFileError``.
 
+    Afterwards, delete the temporary files of the Kubernetes client, which can contain keys from a kubeconfig.
     The client itself deletes them only when the process ends, and not in Ansible's worker processes.
     """
     before = tempfile.tempdir
     with tempfile.TemporaryDirectory(prefix="nodenet-") as folder:
         tempfile.tempdir = folder
         try:
-            yield
+            yield _connect(connection, timeout)
         finally:
             tempfile.tempdir = before
 
 
-def _read_kind(server: str, get: Get, kind: str, page_size: int) -> list[Any]:
+def list_kind(server: str, get: Get, kind: str, page_size: int) -> Listing:
     """Return all objects of a kind. Raises :class:`Forbidden` if it is forbidden to read them."""
     forbidden = ""
     for path in KINDS[kind].paths:
         for _attempt in range(_ATTEMPTS):
             try:
-                return [item for page in _pages(server, get, kind, path, page_size) for item in page]
+                pages = list(_pages(server, get, kind, path, page_size))
+                return pages[0]._replace(items=[item for page in pages for item in page.items])
             except ListExpired:
                 continue
             except HttpError as error:
@@ -149,10 +162,10 @@ def _read_kind(server: str, get: Get, kind: str, page_size: int) -> list[Any]:
         raise Forbidden(forbidden)
     if KINDS[kind].required:
         raise ClusterFileError(f"api: {server} does not serve {kind} at {' or '.join(KINDS[kind].paths)} (404)")
-    return []
+    return Listing([])
 
 
-def _pages(server: str, get: Get, kind: str, path: str, page_size: int) -> Iterator[list[Any]]:
+def _pages(server: str, get: Get, kind: str, path: str, page_size: int) -> Iterator[Listing]:
     token = ""
     while True:
         query: dict[str, Any] = {"limit": page_size}
@@ -161,7 +174,7 @@ def _pages(server: str, get: Get, kind: str, path: str, page_size: int) -> Itera
         if token:
             query["_continue"] = token
         try:
-            response = _parse(server, path, get(path, query))
+            response = _parse(server, path, b"".join(get(path, query)))
         except HttpError as error:
             if token and error.status == 410:
                 raise ListExpired from None
@@ -174,8 +187,9 @@ def _pages(server: str, get: Get, kind: str, path: str, page_size: int) -> Itera
         items = response.get("items") or []
         if not isinstance(items, list):
             raise ClusterFileError(f"api: {server}: {path}: items is not a list")
-        yield [_complete(item, response, kind) for item in items]
-        before, token = token, (response.get("metadata") or {}).get("continue") or ""
+        meta = response.get("metadata") or {}
+        yield Listing([_complete(item, response, kind) for item in items], path, meta.get("resourceVersion", ""))
+        before, token = token, meta.get("continue") or ""
         if not token:
             return
         if token == before:
@@ -212,23 +226,29 @@ def _connect(connection: Mapping[str, Any], timeout: int) -> tuple[str, Get]:
         raise ClusterFileError("api: the controller needs the collection kubernetes.core and the Python package "
                                f"kubernetes: {error}") from None
     try:
-        connected = get_api_client(**{name: value for name, value in connection.items() if value is not None})
+        found = get_api_client(**{name: value for name, value in connection.items() if value is not None})
     except DynamicApiError as error:
         refusal = _http_error(error)
         hint = f". {_CHECK_CREDENTIALS}" if refusal.status in (401, 403) else ""
         raise ClusterFileError(f"api: the server refused the connection: {refusal}{hint}") from None
     except Exception as error:  # Configuration, TLS and network errors have no common class.
         raise ClusterFileError(f"api: {_connection_error(error)}") from None
-    client = connected.client
+    client = found.client
     # kubernetes.core returns the client of an earlier read again. Its files with certificates no longer exist, and its
     # connections can belong to another process.
-    client.client.rest_client = RESTClientObject(connected.configuration)
+    client.client.rest_client = RESTClientObject(found.configuration)
     server = _without_credentials(str(client.configuration.host))
 
-    def get(path: str, query: dict[str, Any]) -> bytes:
+    def get(path: str, query: dict[str, Any]) -> Iterator[bytes]:
         try:
-            response = client.request("get", path, serialize=False, _request_timeout=timeout, **query)
-            return bytes(response.data)
+            response = client.request("get", path, serialize=False,
+                                      _request_timeout=timeout + query.get("timeout_seconds", 0), **query)
+            if query.get("watch"):
+                # An empty part tells that the watch has begun.
+                yield b""
+                yield from response.stream(amt=None, decode_content=True)
+            else:
+                yield bytes(response.data)
         except DynamicApiError as error:
             raise _http_error(error) from None
         except (urllib3.exceptions.HTTPError, OSError) as error:

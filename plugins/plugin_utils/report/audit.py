@@ -1,143 +1,159 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Tells for each host whether its rules are right, and prints one table for all hosts: the report of verify.yml."""
+"""Groups hosts by their findings, and prints one table for all hosts: the report of verify.yml."""
 
 from __future__ import annotations
 
-import re
 import textwrap
-from collections.abc import Iterable, Iterator, Mapping, Sequence
-from datetime import datetime, timezone
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from datetime import datetime
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import NO_NODE
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import STOP_FIRST
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ModuleResult, error_lines, read_host
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import (
+    CODES,
+    DIFFERS,
+    DRIFT,
+    ERROR,
+    FAILED,
+    INFO,
+    NOT_COMPARED,
+    OK,
+    UNKNOWN,
+    WARNING,
+    Finding,
+    finding,
+    verdict_of,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ModuleResult, read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import AUDIT, harmful_lines, read_traffic
 
-OK, NOT_COMPARED, DIFFERS, FAILED = "ok", "not compared", "differs", "failed"
 #: In this order, so that the problems are next to the summary at the end of the output.
 _VERDICTS = {OK: "ok", NOT_COMPARED: "not compared", DIFFERS: "differ", FAILED: "failed"}
-
-#: A warning with this text only concerns runs that write. Where a role has set the option, the variable is named.
-_STOP_FIRST = STOP_FIRST.partition("takeover")[0]
-#: The module for kube-proxy's rules.
+#: Lines do not name the module that every audit has.
 _MAIN = "kube_nat_chains"
-_KINDS = {"missing": "missing", "changed": "changed", "left_over": "left over"}
 _INDENT = " " * 14
 #: Number of names that a line shows.
 _MAX_NAMES = 6
-#: Process ids differ on each node.
-_process = re.compile(r" \((?:pid \d+(?:, )?)+\)").sub
-_UNITS = (("day", 86400), ("hour", 3600), ("minute", 60), ("second", 1))
 
 
 class Verdict(NamedTuple):
     """What was found on a host. Hosts with equal values share a line of the table."""
 
-    verdict: str
     #: Version of kube-proxy; empty if it was not detected.
     version: str
-    #: What differs, the cause first.
-    lines: tuple[str, ...]
+    findings: tuple[Finding, ...]
+
+    @property
+    def verdict(self) -> str:
+        """``ok``, ``differs`` and so on."""
+        return verdict_of(self.findings)
+
+    @property
+    def lines(self) -> list[str]:
+        """One text for each finding."""
+        return [_line(one) for one in self.findings]
+
+    @property
+    def fixes(self) -> list[str]:
+        """What to do, each once."""
+        return list(dict.fromkeys(one.fix for one in self.findings if one.severity != INFO))
 
 
 class Audit(NamedTuple):
-    """The verdicts about all hosts."""
+    """The findings of all hosts."""
 
-    groups: Mapping[Verdict, Sequence[str]]
-    #: Hosts by warning.
-    warnings: Mapping[str, Sequence[str]]
-    #: Hosts on which at least one module found a difference, or failed.
-    differing: Sequence[str]
-    failed: Sequence[str]
+    hosts: Mapping[str, Verdict]
+
+    @property
+    def groups(self) -> dict[Verdict, list[str]]:
+        """Hosts by their findings other than warnings."""
+        groups: dict[Verdict, list[str]] = {}
+        for host, (version, findings) in self.hosts.items():
+            key = Verdict(version, tuple(one for one in findings if one.severity != WARNING))
+            groups.setdefault(key, []).append(host)
+        order = list(_VERDICTS)
+        return dict(sorted(groups.items(), key=lambda one: (order.index(one[0].verdict), -len(one[1]), one[1][0])))
+
+    @property
+    def findings(self) -> dict[Finding, list[str]]:
+        """Hosts by finding."""
+        hosts: dict[Finding, list[str]] = {}
+        for host, found in self.hosts.items():
+            for one in found.findings:
+                hosts.setdefault(one, []).append(host)
+        return hosts
+
+    @property
+    def warnings(self) -> dict[str, list[str]]:
+        """Hosts by warning."""
+        return {_line(one): hosts for one, hosts in self.findings.items() if one.severity == WARNING}
+
+    @property
+    def differing(self) -> list[str]:
+        """Hosts on which at least one module found a difference."""
+        return self._hosts_with(DRIFT)
+
+    @property
+    def failed(self) -> list[str]:
+        """Hosts on which at least one module failed."""
+        return self._hosts_with(ERROR)
+
+    @property
+    def counts(self) -> dict[str, int]:
+        """The number of hosts by verdict."""
+        return {verdict: sum(one.verdict == verdict for one in self.hosts.values()) for verdict in _VERDICTS}
+
+    def _hosts_with(self, severity: str) -> list[str]:
+        return [host for host, found in self.hosts.items() if any(one.severity == severity for one in found.findings)]
 
 
 def read_audit(results: Path, hosts: Iterable[str], errors: Mapping[str, str], now: datetime) -> Audit:
     """Read the results ``<results>/<host>/<module>.json`` of all hosts. Raises ``ReportError``."""
-    groups: dict[Verdict, list[str]] = {}
-    warnings: dict[str, list[str]] = {}
-    differing, failed = [], []
-    for host in hosts:
-        modules = read_host(results / host)
-        found_errors = _errors(modules, errors.get(host, ""))
-        changed = any(module.changed for module in modules)
-        differing += [host] if changed else []
-        failed += [host] if found_errors else []
-        reasons = [f"{_prefix(module)}{module.not_compared}" for module in modules if module.not_compared]
-        verdict = FAILED if found_errors else DIFFERS if changed else NOT_COMPARED if reasons else OK
-        version = next((module.version for module in modules if module.version), "")
-        lines = (*found_errors, *(line for module in modules for line in _differences(module, now)), *reasons)
-        groups.setdefault(Verdict(verdict, version, lines), []).append(host)
-        for text in {f"{_prefix(module)}{_process('', warning)}" for module in modules for warning in module.warnings
-                     if not warning.startswith(NO_NODE) and _STOP_FIRST not in warning}:
-            warnings.setdefault(text, []).append(host)
-    order = list(_VERDICTS)
-    ordered = sorted(groups.items(), key=lambda group: (order.index(group[0].verdict), -len(group[1]), group[1][0]))
-    return Audit(dict(ordered), warnings, differing, failed)
+    return Audit({host: _verdict(read_host(results / host, now), errors.get(host, "")) for host in hosts})
+
+
+def _verdict(modules: Sequence[ModuleResult], error: str) -> Verdict:
+    findings = [one for module in modules for one in module.findings]
+    if error or not modules:
+        findings.insert(0, finding("error", "", error) if error
+                        else finding("no-result", "", "no module recorded a result"))
+    # What several modules say in the same words concerns the node.
+    shared = Counter(one._replace(module="") for one in findings if one.severity in (ERROR, UNKNOWN, WARNING))
+    findings = [one._replace(module="") if shared[one._replace(module="")] > 1 else one for one in findings]
+    return Verdict(next((module.version for module in modules if module.version), ""),
+                   in_order(dict.fromkeys(findings)))
+
+
+def in_order(findings: Iterable[Finding]) -> tuple[Finding, ...]:
+    """Return errors first, then the findings of each module with their causes first."""
+    codes, modules = ({name: at for at, name in enumerate(names)} for names in (CODES, MODULE_ORDER))
+    return tuple(sorted(findings, key=lambda one: (one.severity != ERROR, modules.get(one.module, len(modules)),
+                                                   bool(one.subject) or one.severity != DRIFT, codes.get(one.code, 0))))
 
 
 def format_audit(audit: Audit, width: int) -> list[str]:
     """Return the lines of the table, which are not longer than ``width`` if possible, and a summary as the last one."""
     lines = [f"{'verdict':<14}{'kube-proxy':<12}nodes"]
-    for (verdict, version, details), hosts in audit.groups.items():
-        lines += wrap(compact_hosts(hosts), width, f"{verdict:<14}{version or '-':<12}", " " * 26)
-        for line in details:
+    for found, hosts in audit.groups.items():
+        lines += wrap(compact_hosts(hosts), width, f"{found.verdict:<14}{found.version or '-':<12}", " " * 26)
+        for line in found.lines:
             lines += wrap(line, width, _INDENT, _INDENT + "  ")
     if audit.warnings:
         lines.append("")
     for text, hosts in audit.warnings.items():
         lines += wrap(f"{compact_hosts(hosts)}: {text}", width, "warning: ", "  ")
-    return [*lines, "", format_summary(audit)]
+    return [*map(printable, lines), "", format_summary(audit)]
 
 
-def _errors(modules: Sequence[ModuleResult], error: str) -> list[str]:
-    lines = [error] if error else []
-    lines += [line[len(_MAIN) + 2:] if line.startswith(f"{_MAIN}: ") else line for line in error_lines(modules)]
-    lines += [f"{warning}. Set node_name to the name of this node in the cluster"
-              for module in modules for warning in module.warnings if warning.startswith(NO_NODE)]
-    return lines if modules or lines else ["no module recorded a result"]
-
-
-def _prefix(module: ModuleResult) -> str:
-    """Return the name of the module with a colon, except for the one that every audit has."""
-    return "" if module.name == _MAIN else f"{module.name}: "
-
-
-def _differences(module: ModuleResult, now: datetime) -> Iterator[str]:
-    if not module.changed:
-        return
-    prefix, found = _prefix(module), module.differences
-    if "cause" in found:
-        yield f"{prefix}{found['cause']}"
-    if "stale" in found:
-        reason = found.get("proxy", "")
-        if "last_sync" in found:
-            synced = datetime.strptime(f"{found['last_sync']}+0000", "%Y-%m-%dT%H:%M:%SZ%z")
-            reason = f"kube-proxy last updated its rules {format_age(synced, now)} ago"
-        yield f"{prefix}stale{reason and f' ({reason})'}: {_names(found['stale'])}"
-    for kind, label in _KINDS.items():
-        if kind in found:
-            yield f"{prefix}{label}: {_names(found[kind])}"
-    for line in harmful_lines(read_traffic(module.traffic), AUDIT) if module.traffic else ():
-        yield f"{prefix}traffic {line}"
-
-
-def _names(found: Mapping[str, Any]) -> str:
-    names = found["names"][:_MAX_NAMES]
-    more = found["count"] - len(names)
-    return ", ".join(names) + (f" and {more} more" if more else "")
-
-
-def format_age(time: datetime, now: datetime) -> str:
-    """Return the time between two times in its largest unit, such as ``3 hours``."""
-    seconds = max(1, int((now - time.astimezone(timezone.utc)).total_seconds()))
-    unit, length = next(one for one in _UNITS if seconds >= one[1])
-    count = seconds // length
-    return f"{count} {unit}{'s' if count > 1 else ''}"
+def _line(found: Finding) -> str:
+    names = found.subject[:_MAX_NAMES]
+    more = f" and {found.total - len(names)} more" if found.total > len(names) else ""
+    return ": ".join(filter(None, [found.module * (found.module != _MAIN), found.evidence, ", ".join(names) + more]))
 
 
 def wrap(text: str, width: int, first: str, following: str) -> list[str]:
@@ -148,8 +164,5 @@ def wrap(text: str, width: int, first: str, following: str) -> list[str]:
 
 def format_summary(audit: Audit) -> str:
     """Return the number of hosts by verdict."""
-    counts = {verdict: sum(len(hosts) for found, hosts in audit.groups.items() if found.verdict == verdict)
-              for verdict in _VERDICTS}
-    total = sum(counts.values())
-    texts = [f"{count} {_VERDICTS[verdict]}" for verdict, count in counts.items() if count]
-    return f"{total} node{'' if total == 1 else 's'}: {', '.join(texts)}"
+    texts = [f"{count} {_VERDICTS[verdict]}" for verdict, count in audit.counts.items() if count]
+    return f"{len(audit.hosts)} node{'' if len(audit.hosts) == 1 else 's'}: {', '.join(texts)}"

@@ -10,11 +10,14 @@ import json
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import (
     Traffic,
     View,
@@ -47,10 +50,8 @@ class ModuleResult:
     configuration_changed: bool
     #: Error message of the module, empty if it succeeded.
     error: str
-    #: What differs, by name.
-    differences: Mapping[str, Any]
-    #: Why the module compared nothing; empty if it did.
-    not_compared: str
+    findings: Sequence[Finding]
+    is_unreachable: bool
     #: The version of kube-proxy that was detected; empty if a source is missing.
     version: str
     #: The field ``traffic`` of the result, or None if the module did not compute it.
@@ -129,29 +130,49 @@ def error_lines(modules: Sequence[ModuleResult]) -> list[str]:
     """Return the errors of the modules on a host. An error that all modules have, such as a lost connection, is one."""
     errors = {module.name: module.error for module in modules if module.error}
     texts = set(errors.values())
-    if len(texts) == 1 and (len(errors) == len(modules) > 1 or next(iter(texts)).startswith(UNREACHABLE)):
+    if len(texts) == 1 and (len(errors) == len(modules) > 1 or any(one.is_unreachable for one in modules)):
         return list(texts)
     return [f"{name}: {text}" for name, text in errors.items()]
 
 
-def read_host(folder: Path) -> list[ModuleResult]:
+def read_host(folder: Path, now: datetime | None = None) -> list[ModuleResult]:
     """Read the results of the modules on one host. Raises ``ReportError``."""
-    paths = {name: folder / f"{name}.json" for name in MODULE_ORDER}
-    return [_read_module(name, path) for name, path in paths.items() if path.exists()]
-
-
-def _read_module(name: str, path: Path) -> ModuleResult:
+    results = {name: _read_json(folder / f"{name}.json") for name in MODULE_ORDER}
+    audit = _read_json(folder / "node_audit.json")
+    if audit is not None:
+        results = audit.get("modules") or {MODULE_ORDER[0]: audit}
     try:
-        result: dict[str, Any] = json.loads(path.read_text(encoding="utf-8"))
-    except (OSError, ValueError) as error:
-        raise ReportError(f"{path}: the result of {name} cannot be read: {error}") from error
+        return [_module_result(name, found, now or datetime.now(timezone.utc))
+                for name in MODULE_ORDER if (found := results.get(name)) is not None]
+    except (KeyError, TypeError, ValueError) as error:
+        raise ReportError(f"{folder}: a result is damaged: {error!r}") from error
+
+
+def _read_json(path: Path) -> dict[str, Any] | None:
+    try:
+        return dict(json.loads(path.read_text(encoding="utf-8")))
+    except FileNotFoundError:
+        return None
+    except (OSError, ValueError, TypeError) as error:
+        raise ReportError(f"{path}: the result of {path.stem} cannot be read: {error}") from error
+
+
+def _findings(name: str, result: Mapping[str, Any], now: datetime) -> list[Finding]:
+    if result.get("unreachable"):
+        return [finding("unreachable", "", error_of(result))]
+    if "findings" in result:
+        return [Finding.from_json(one) for one in result["findings"]]
+    # Modules return findings only if they succeed in check mode.
+    return list(findings_of(name, {**result, "msg": error_of(result)}, result.get("warnings") or (), now))
+
+
+def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> ModuleResult:
     layout = (result.get("detected") or {}).get("layout") or {}
     return ModuleResult(
         name=name, changed=bool(result.get("changed")), plan_sha256=str(result.get("plan_sha256") or ""),
         counts=result.get("plan") or {}, diff=result.get("diff") or [], warnings=result.get("warnings") or [],
         configuration_changed=bool(result.get("remembered")),
-        error=error_of(result), differences=result.get("differences") or {},
-        not_compared=str(result.get("not_compared") or ""),
+        error=error_of(result), findings=_findings(name, result, now), is_unreachable=bool(result.get("unreachable")),
         version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
         traffic=result.get("traffic"))
 

@@ -13,19 +13,10 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_document
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import version_1
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT, PLAN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import sha256_of, write_private
-
-
-def check_replaceable(path: str) -> None:
-    """Raise ``NewerFormatError`` if a newer release wrote the plan at this path."""
-    try:
-        read_plan(path)
-    except StateError as error:
-        if isinstance(error, NewerFormatError):
-            raise
 
 
 def write_plan(path: str, content: Mapping[str, Any]) -> None:

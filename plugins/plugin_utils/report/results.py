@@ -16,7 +16,7 @@ import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 
-#: An error that starts with this word is a failed connection.
+#: The first word of the message about a failed connection.
 UNREACHABLE = "unreachable"
 
 #: How many lines of a program's error message are shown.
@@ -39,8 +39,10 @@ class Recorder:
             raise AnsibleActionFail(f"nodenet_results_dir: the host name {host!r} cannot be used as a directory name")
         self._folder = os.path.join(results_folder(folder), host)
         self._path = os.path.join(self._folder, module + ".json")
-        with suppress(FileNotFoundError):
-            os.unlink(self._path)
+        # The result of an audit stands for those of all modules.
+        for path in (self._path, os.path.join(self._folder, "node_audit.json")):
+            with suppress(FileNotFoundError):
+                os.unlink(path)
 
     def write(self, result: dict[str, Any]) -> None:
         """Write the result without the task's arguments and Ansible's internal values."""

@@ -10,7 +10,7 @@ Felix's default.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, node_name_of, read_input
@@ -18,10 +18,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.paramet
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import (
     Configuration,
     Setting,
+    local_sources,
     of_cluster,
-    of_process,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import FIP_DNAT
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
     AUTO,
@@ -35,66 +34,59 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions impor
     supported_version,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS, describe
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import (
-    describe,
-    interfaces,
-    nft_tables,
-    running_programs,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import (
-    Detection,
-    EarlierRuns,
-    ReadRules,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
 
 #: kube-proxy creates this interface in IPVS mode.
 _IPVS_INTERFACE = "kube-ipvs0"
 
 
-def detect(params: dict[str, Any], rules: ReadRules, earlier: EarlierRuns) -> Detection:
+def detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
+           objects: Sequence[Any] | None = None) -> Detection:
     """Detect the options that have no value in the parameters. Raises ``ValueError`` and ``NetfilterError``."""
     if params["state"] not in ("present", "rendered"):
         return Detection(params)
     warnings: list[str] = []
-    on_node = reads_node(params)
-    felix = running_programs(PROGRAMS) if on_node else []
-    if felix and not params["takeover"] and "calico" in nft_tables():
+    node, on_node = context.node, params["state"] == "present" and not params["saves"]
+    felix = node.programs(FELIX_PROGRAMS)
+    if felix and not params["takeover"] and "calico" in node.table_names():
         return Detection(params, {}, not_compared=f"{describe(felix)} in nftables mode. Its rules are in the nftables "
                                                   "table calico, and this module manages those of iptables mode")
-    local = list(of_process(felix))
+    local = local_sources(node)
     file = ClusterFile.from_params(params)
-    objects = read_input(file, warnings) if file else None
-    node_name = node_name_of(params["node_name"] or Configuration(local, warnings).read("felixhostname").value)
+    if objects is None and file:
+        objects = read_input(file, warnings)
+    node_name = node_name_of(params["node_name"] or Configuration(local, warnings).read("felixhostname").value
+                             or node.hostname())
     configuration = Configuration([*local, *of_cluster(objects or (), node_name, warnings)], warnings)
     found = _settings(params, configuration, warnings)
+    if params.get("forward_check", False) is None:
+        found["forward_check"] = _forward_check(node)
     is_enabled = found["enabled"].value if "enabled" in found else params.get("enabled")
     if "enabled" in found and not is_enabled and on_node and (params["takeover"] or not felix):
-        found["enabled"] = _keep_floating_ips(found["enabled"], rules, earlier, warnings)
+        found["enabled"] = _keep_floating_ips(found["enabled"], context, earlier, warnings)
     values = {name: setting.value for name, setting in found.items()}
     return Detection({**params, "node_name": node_name, **values},
                      {name: setting._asdict() for name, setting in found.items()}, warnings, objects=objects,
                      explicit=["enabled"] if is_enabled else [])
 
 
-def _keep_floating_ips(disabled: Setting, rules: ReadRules, earlier: EarlierRuns, warnings: list[str]) -> Setting:
+def _keep_floating_ips(disabled: Setting, context: RunContext, earlier: EarlierRuns, warnings: list[str]) -> Setting:
     """Keep floating IPs enabled on a node that got them by default, as in the first release."""
     if earlier.params.get("enabled"):
         source = "last-applied configuration"
-    elif "enabled" not in earlier.explicit and any(f"\n-A {FIP_DNAT} " in one.dump.text for one in rules()) and (
-            disabled.source == "default" and not earlier.params):
+    elif "enabled" not in earlier.explicit and not earlier.params and disabled.source == "default" and any(
+            f"\n-A {FIP_DNAT} " in one.dump.text for one in context.rules()):
         source = "rules on the node"
     else:
         return disabled
     warnings.append(f"enabled: Felix's setting floatingIPs is Disabled ({disabled.source}), but this node keeps its "
                     f"floating IPs ({source}). Set enabled: true to confirm that, or false to remove them")
     return Setting(True, source)
-
-
-def reads_node(params: Mapping[str, Any]) -> bool:
-    """Return whether the desired state depends on this machine. Saved rules are those of another one."""
-    return params["state"] == "present" and not params["saves"]
 
 
 def _settings(params: Mapping[str, Any], configuration: Configuration, warnings: list[str]) -> dict[str, Setting]:
@@ -142,9 +134,9 @@ def _enabled(configuration: Configuration, params: Mapping[str, Any], _warnings:
     return Setting(True, "default") if params["cluster"] is None else configuration.read(OPTIONS["enabled"])
 
 
-def _forward_check(_configuration: Configuration, params: Mapping[str, Any], _warnings: list[str]) -> Setting:
+def _forward_check(node: NodeState) -> Setting:
     """Return whether Felix has the chains for IPVS mode, unless it uses the eBPF dataplane."""
-    if reads_node(params) and _IPVS_INTERFACE in interfaces():
+    if _IPVS_INTERFACE in node.interfaces():
         return Setting(True, f"interface {_IPVS_INTERFACE}")
     return Setting(False, "default")
 
@@ -173,7 +165,6 @@ _SPECIAL: dict[str, Callable[[Configuration, Mapping[str, Any], list[str]], Sett
     "families": _families,
     "exclusions": _exclusions,
     "enabled": _enabled,
-    "forward_check": _forward_check,
     "metadata_address": _metadata_address,
     "wireguard": _wireguard,
 }

@@ -10,27 +10,27 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import (
     Configuration,
+    local_sources,
     of_cluster,
-    of_process,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import supported_version
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import running_programs
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 #: The first version that follows kube-proxy by default.
 _AUTOMATIC = (3, 32)
 
 
-def nftables_mode(objects: Sequence[Any], node_name: str) -> str | None:
+def nftables_mode(node: NodeState, objects: Sequence[Any], node_name: str) -> str | None:
     """Return the parameter NFTablesMode of the Felix on this node: ``auto``, ``enabled`` or ``disabled``.
 
     The result is empty if neither the parameter nor the version of Calico is known, and None if Felix does not run.
     """
-    felix = running_programs(PROGRAMS)
+    felix = node.programs(FELIX_PROGRAMS)
     if not felix:
         return None
     warnings: list[str] = []
-    configuration = Configuration([*of_process(felix), *of_cluster(objects, node_name, warnings)], warnings)
+    configuration = Configuration([*local_sources(node), *of_cluster(objects, node_name, warnings)], warnings)
     mode: str = configuration.read("nftablesmode").value
     version = supported_version(configuration.read("calicoversion").value)
     if mode or version is None:

@@ -15,7 +15,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.paramet
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.selector import selects
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import check_calico_api
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import OtherProgram
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
+    FELIX_PROGRAMS,
+    OtherProgram,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 _VARIABLE = "felix_"
 _CONFIG_FILE = "etc/calico/felix.cfg"
@@ -80,7 +84,16 @@ class Configuration:
         return Setting(parameter.default, "default")
 
 
-def of_process(programs: Sequence[OtherProgram]) -> Iterator[Source]:
+def local_sources(node: NodeState) -> list[Source]:
+    """Return the sources of the Felix on a node. Only known parameters are kept, because others can be secrets."""
+    def read() -> list[Source]:
+        return [Source(name, {key: value for key, value in values.items() if key in PARAMETERS})
+                for name, values in _of_process(node.programs(FELIX_PROGRAMS))]
+
+    return [Source(*one) for one in node.fact("felix", read, [])]
+
+
+def _of_process(programs: Sequence[OtherProgram]) -> Iterator[Source]:
     """Yield the environment and the configuration file of the Felix among these processes, as far as they exist."""
     if not programs:
         return
@@ -181,7 +194,7 @@ def _as_text(field: str, value: Any) -> str:
 
 def _runs_felix(process: str) -> bool:
     command = _read(f"{process}/cmdline").split("\0")
-    return "-felix" in command or "calico-felix" in command[0]
+    return "-felix" in command or "felix" in command or "calico-felix" in command[0]
 
 
 def _read(path: str) -> str:

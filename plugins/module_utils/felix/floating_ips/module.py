@@ -28,10 +28,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.o
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import FloatingIPOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleDefinition, StateProvider
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 
-def build(params: dict[str, Any], objects: Sequence[Any] | None = None) -> StateProvider:
+def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
     """Return the states for the module's parameters. Raises ``ValueError`` for invalid input.
 
     ``objects``: those in the cluster file, if the caller has read them.
@@ -52,7 +54,7 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None = None) -> State
     def desired(family: str, random_fully: bool) -> tuple[DesiredState, list[str]]:
         return desired_state(floating_ips, replace(options, random_fully=random_fully), family)
 
-    provider = state_provider(params["families"], desired, lambda family: absent_state(family, options),
+    provider = state_provider(context.node, params["families"], desired, lambda family: absent_state(family, options),
                               [*warnings, *object_warnings])
     return provider._replace(stale_flows=stale_flows) if params["conntrack_cleanup"] else provider
 

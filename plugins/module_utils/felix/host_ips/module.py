@@ -12,11 +12,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.chains import absent_state, desired_state
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import HostIPOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_routes
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleDefinition, StateProvider
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 
-def build(params: dict[str, Any], _objects: Sequence[Any] | None = None) -> StateProvider:
+def build(params: dict[str, Any], _objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
     """Return the states for the module's parameters. Raises ``ValueError`` for invalid input."""
     options = HostIPOptions.from_params(params)
     if params["addresses"] is not None:
@@ -25,9 +26,10 @@ def build(params: dict[str, Any], _objects: Sequence[Any] | None = None) -> Stat
         what = "the option saves" if params["saves"] else "state rendered"
         raise ValueError(f"addresses: {what} reads nothing from the node; give the addresses")
     else:
-        addresses = [(route.address, route.interface) for route in local_routes()]
+        addresses = [(route.address, route.interface) for route in context.node.local_routes()]
     return state_provider(
-        params["families"], lambda family, _random_fully: desired_state(addresses, options, family), absent_state)
+        context.node, params["families"],
+        lambda family, _random_fully: desired_state(addresses, options, family), absent_state)
 
 
 CALICO_HOST_IPS = ModuleDefinition("calico_host_ips", ("filter",), build, absent_state, detect=detect)

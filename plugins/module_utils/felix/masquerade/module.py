@@ -18,10 +18,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.obj
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import POOLS_AND_HOSTS, MasqueradeOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, DesiredState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleDefinition, StateProvider
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 
-def build(params: dict[str, Any], objects: Sequence[Any] | None = None) -> StateProvider:
+def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
     """Return the states for the module's parameters. Raises ``ValueError`` for invalid input.
 
     ``objects``: those in the cluster file, if the caller has read them.
@@ -46,7 +48,7 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None = None) -> State
         all_hosts = [*hosts, *external] if family == IPV4 else hosts
         return desired_state(pools, replace(options, random_fully=random_fully), family, all_hosts)
 
-    return state_provider(params["families"], desired, lambda family: absent_state(family, options),
+    return state_provider(context.node, params["families"], desired, lambda family: absent_state(family, options),
                           [*warnings, *pool_warnings, *host_warnings, *external_warnings])
 
 

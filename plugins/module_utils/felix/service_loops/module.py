@@ -10,7 +10,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, read_input_by_kind
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect, reads_node
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import network_of
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
@@ -23,12 +23,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.
     read_bgp_configuration,
     read_cidrs,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleDefinition, StateProvider
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 
-def build(params: dict[str, Any], objects: Sequence[Any] | None = None) -> StateProvider:
+def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
     """Return the states for the module's parameters. Raises ``ValueError`` for invalid input.
 
     ``objects``: those in the cluster file, if the caller has read them.
@@ -53,11 +54,10 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None = None) -> State
             configurations if isinstance(configurations, list) else [configurations])
     pools, pool_warnings = read_pools(pool_objects)
     pool_networks = [pool.network for pool in pools]
-    # The state "rendered" and saved rules read nothing from the node, and other states do not need the addresses.
-    addresses = local_addresses() if reads_node(params) else []
+    addresses = context.node.addresses()
     node_networks = [network_of(parse_address(address)) for address in addresses]
     return state_provider(
-        params["families"],
+        context.node, params["families"],
         lambda family, _random_fully: desired_state(cidrs, options, family, pool_networks, node_networks),
         lambda family: absent_state(family, options), [*warnings, *cidr_warnings, *pool_warnings])
 

@@ -9,8 +9,8 @@ the node; the cluster file. A source is read only if the sources before it leave
 
 from __future__ import annotations
 
+import os
 from collections.abc import Mapping, Sequence
-from functools import partial
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, node_name_of, read_input
@@ -37,28 +37,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ta
     options_from_tables,
     versions_from_tables,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE, is_of_service
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, MODES, NFTABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import PROGRAMS
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, MODES, NFTABLES, PRIMARY
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import node_families
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import (
-    OtherProgram,
-    describe,
-    nft_tables,
-    running_programs,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import (
-    Detection,
-    EarlierRuns,
-    ReadRules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.table_tool import (
-    KnownTables,
-    TableTool,
-    read_tables,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
 
 #: The value of ``layout`` that asks for detection. The other options have no value then.
 AUTO = "auto"
@@ -66,62 +52,52 @@ _RUNNING = "running kube-proxy"
 _RULES = "rules on the node"
 
 
-def detect(params: dict[str, Any], rules: ReadRules, earlier: EarlierRuns) -> Detection:
+def detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
+           objects: Sequence[Any] | None = None) -> Detection:
     """Detect the options that have no value in the parameters. Raises ``ValueError`` and ``NetfilterError``."""
-    found = _detect(params, rules, earlier)
-    found = found._replace(
+    found = _detect(params, context, earlier, objects)
+    return found._replace(
+        table=TABLE if found.params["mode"] == NFTABLES else "",
         explicit=[name for name in (LAYOUT, *DEFAULTS) if params[name] not in (None, AUTO)],
         adopted=[name for name, one in (found.options or {}).items() if one["source"] == _RUNNING])
-    if found.read_tables or found.params["mode"] != NFTABLES or params["state"] != "present" or params["saves"]:
-        return found
-    return found._replace(read_tables=partial(_read_tables, params))
 
 
-def _detect(params: dict[str, Any], rules: ReadRules, earlier: EarlierRuns) -> Detection:
+def _detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
+            objects: Sequence[Any] | None) -> Detection:
+    node = context.node
     if params["state"] == "absent":
         return Detection(params)
     if params["state"] == "gathered":
-        return Detection({**params, "mode": _mode_of_node() if params["mode"] == AUTO else params["mode"]})
+        return Detection({**params, "mode": _mode_of_node(node) if params["mode"] == AUTO else params["mode"]})
     names = [name for name in (LAYOUT, *DEFAULTS) if params[name] is None or params[name] == AUTO]
     if params["saves"]:
-        return _detect_saved(params, names, rules)
+        return _detect_saved(params, names, context, objects)
     if not names and params["mode"] != AUTO:
-        return Detection(params, {})
+        return Detection(params, {}, objects=objects)
     warnings: list[str] = []
-    sources: list[Source] = []
-    processes: list[OtherProgram] = []
-    if params["state"] == "present":
-        processes = running_programs(PROGRAMS)
-        running = ask_proxy(processes) if processes else None
-        if running and not params["takeover"] and running.mode not in ("", *_accepted_modes(params)):
-            return Detection(params, {}, not_compared=_other_mode(running.mode, params["mode"]))
-        if running:
-            sources.append(Source(_RUNNING, {**running.options, "mode": running.mode},
-                                  supported_versions(running.version, warnings)))
-        else:
-            sources += _last_applied(earlier.params)
-        if processes and names and not sources:
-            warnings.append(f"{describe(processes)}, but does not answer on its metrics address. Its options are "
-                            "detected from the rules on the node and from the cluster file")
+    processes, running = node.programs(PROXY_PROGRAMS), ask_proxy(node)
+    if running and not params["takeover"] and running.mode not in ("", *_accepted_modes(params)):
+        return Detection(params, {}, not_compared=_other_mode(running.mode, params["mode"]))
+    sources = _last_applied(earlier.params) if running is None else [
+        Source(_RUNNING, {**running.options, "mode": running.mode}, supported_versions(running.version, warnings))]
+    if processes and names and not sources:
+        warnings.append(Notice("proxy-silent", f"{processes[0].name} is running on this node, but does not answer on "
+                               "its metrics address. Its options are detected from the rules on the node and from the "
+                               "cluster file"))
     is_complete = _is_complete(names, sources)
-    objects = None if is_complete else _read_objects(params, warnings)
-    mode, origin = _find_mode(params, sources, objects or ())
-    tables = None
+    if objects is None and not is_complete:
+        objects = _read_objects(params, warnings)
+    if processes and not sources and TABLE in node.table_names():
+        # This node may have another mode than the ConfigMap. In iptables mode, kube-proxy deletes the table.
+        sources.append(Source(_RULES, {"mode": NFTABLES}))
+    mode, origin = _find_mode(params, sources, objects or (), node)
     if not is_complete:
-        if mode != NFTABLES:
-            found = _rules(_texts(rules))
-        elif params["state"] == "present":
-            tables = _read_tables(params)
-            found = _tables_source(tables)
-        else:
-            found = Source(_RULES, {})
+        found = _rules_source(context, mode) if params["state"] == "present" else Source(_RULES, {})
         if not processes:
             # These rules may be our own.
             found = found.without(earlier.explicit)
         sources += _rules_and_cluster(params, found, objects, warnings)
     detection = _combine({**params, "mode": mode}, names, sources, objects, warnings)
-    if tables is not None:
-        detection = detection._replace(read_tables=lambda: tables)
     if params["mode"] == AUTO and mode == NFTABLES:
         return detection._replace(options={"mode": {"value": mode, "source": origin}, **(detection.options or {})})
     return detection
@@ -131,7 +107,8 @@ def _accepted_modes(params: Mapping[str, Any]) -> Sequence[str]:
     return MODES if params["mode"] == AUTO else (params["mode"],)
 
 
-def _find_mode(params: Mapping[str, Any], sources: Sequence[Source], objects: Sequence[Any]) -> tuple[str, str]:
+def _find_mode(params: Mapping[str, Any], sources: Sequence[Source], objects: Sequence[Any],
+               node: NodeState) -> tuple[str, str]:
     """Return the mode, and the source that tells it."""
     if params["mode"] != AUTO:
         return params["mode"], ""
@@ -139,32 +116,37 @@ def _find_mode(params: Mapping[str, Any], sources: Sequence[Source], objects: Se
     for source in (*sources, configuration):
         if source.options.get("mode") in MODES:
             return source.options["mode"], source.name
-    return _mode_of_node() if params["state"] == "present" else IPTABLES, _RULES
+    return _mode_of_node(node), _RULES
 
 
-def _mode_of_node() -> str:
+def _mode_of_node(node: NodeState) -> str:
     """Return the mode of the rules on the node."""
-    return NFTABLES if TABLE in nft_tables() else IPTABLES
+    return NFTABLES if TABLE in node.table_names() else IPTABLES
 
 
-def _detect_saved(params: dict[str, Any], names: Sequence[str], rules: ReadRules) -> Detection:
+def _detect_saved(params: dict[str, Any], names: Sequence[str], context: RunContext,
+                  objects: Sequence[Any] | None) -> Detection:
     """Detect options from saved rules. Also set those that describe the node, because this machine is another one."""
     warnings: list[str] = []
-    objects = _read_objects(params, warnings)
-    mode = configured_mode(objects or ())
-    if mode not in ("", IPTABLES):
+    objects = _read_objects(params, warnings) if objects is None else objects
+    mode = params["mode"]
+    if mode == AUTO:
+        mode = NFTABLES if TABLE in context.node.table_names() else configured_mode(objects or ()) or IPTABLES
+    if mode not in MODES or (params["mode"] == AUTO and mode == NFTABLES and not os.path.exists(
+            f"{params['saves']}.nft")):
+        advice = f". Save the output of nft list ruleset as {params['node_name']}.nft" if mode == NFTABLES else ""
         return Detection(params, {}, not_compared=f"kube-proxy runs in {mode} mode on this node, so there are no "
-                                                  "iptables rules to compare")
-    texts = _texts(rules)
-    params = {**params, "mode": IPTABLES}
+                                                  f"iptables rules to compare{advice}")
+    found = _rules_source(context, mode)
+    params = {**params, "mode": mode}
     if params["node_addresses"] is None:
         # A Node object may lack addresses. kube-proxy accepts node ports only on addresses that the node has.
-        accepting = options_from_rules(texts).get("nodeport_addresses", ())
+        accepting = [one for one in found.options.get("nodeport_addresses", ()) if one != PRIMARY]
         params["node_addresses"] = [*node_addresses(objects or (), params["node_name"]),
                                     *(address.partition("/")[0] for address in accepting)]
     if params["tcp_be_liberal"] is None:
-        params["tcp_be_liberal"] = accepts_invalid_packets(texts)
-    return _combine(params, names, _rules_and_cluster(params, _rules(texts), objects, warnings), objects, warnings)
+        params["tcp_be_liberal"] = mode == IPTABLES and accepts_invalid_packets(_texts(context))
+    return _combine(params, names, _rules_and_cluster(params, found, objects, warnings), objects, warnings)
 
 
 def _read_objects(params: Mapping[str, Any], warnings: list[str]) -> list[Any] | None:
@@ -172,22 +154,15 @@ def _read_objects(params: Mapping[str, Any], warnings: list[str]) -> list[Any] |
     return read_input(file, warnings) if file else None
 
 
-def _texts(rules: ReadRules) -> dict[str, str]:
-    return {one.tool.family: one.dump.text for one in rules()}
+def _texts(context: RunContext) -> dict[str, str]:
+    return {one.tool.family: one.dump.text for one in context.rules()}
 
 
-def _rules(texts: Mapping[str, str]) -> Source:
-    return Source(_RULES, options_from_rules(texts), versions_from_rules(texts))
-
-
-def _read_tables(params: Mapping[str, Any]) -> KnownTables:
-    nft = Nft()
-    return read_tables([TableTool(nft, family, TABLE, is_of_service)
-                        for family in params["families"] or node_families()])
-
-
-def _tables_source(known: KnownTables) -> Source:
-    tables = {family: table for family, table in known.tables.items() if table is not None}
+def _rules_source(context: RunContext, mode: str) -> Source:
+    if mode != NFTABLES:
+        texts = _texts(context)
+        return Source(_RULES, options_from_rules(texts), versions_from_rules(texts))
+    tables = {family: table for family in context.families() if (table := context.node.table(family, TABLE))}
     return Source(_RULES, options_from_tables(tables), versions_from_tables(tables.values()))
 
 

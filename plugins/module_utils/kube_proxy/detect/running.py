@@ -18,7 +18,11 @@ from typing import Any, NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.configuration import (
     options_in_configuration,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import OtherProgram
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
+    PROXY_PROGRAMS,
+    OtherProgram,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 _DEFAULT_ADDRESS = "127.0.0.1:10249"
 #: Where a program answers that listens on all addresses.
@@ -30,12 +34,13 @@ _GROUP = "kubeproxy.config.k8s.io"
 
 #: k3s has it in --kube-proxy-arg.
 _metrics_flag = re.compile(r"\bmetrics-bind-address[=\0]([^\0]+)").search
+_name_flag = re.compile(r"\bhostname-override[=\0]([^\0]+)").search
 _config_flag = re.compile(r"--config[=\0]([^\0]+)").search
 _metrics_field = re.compile(r"""^\s*"?metricsBindAddress"?:\s*["']?([0-9A-Za-z.:\[\]-]+)["']?\s*,?\s*$""",
                             re.MULTILINE).search
 #: A kube-proxy that was built without a version says v0.0.0.
 _build = re.compile(r'^kubernetes_build_info\{[^}]*git_version="(v[1-9][^"]*)"', re.MULTILINE).search
-_synced = re.compile(r"^kubeproxy_sync_proxy_rules_last_timestamp_seconds (\S+)", re.MULTILINE).search
+_synced = re.compile(r"^kubeproxy_sync_proxy_rules_last_timestamp_seconds(?:\{.*\})? (\S+)", re.MULTILINE).findall
 _counter = re.compile(r"^kubeproxy_iptables_(\w+)_packets_total (\S+)", re.MULTILINE).findall
 
 
@@ -48,44 +53,59 @@ class RunningProxy(NamedTuple):
     version: str
     #: Module options with the values that correspond to its configuration.
     options: dict[str, Any]
+    #: The name that it was told to use instead of the host name; empty if there is none.
+    node_name: str
 
 
-def ask_proxy(programs: Sequence[OtherProgram]) -> RunningProxy | None:
-    """Return what the kube-proxy among these processes says; None if it does not answer."""
-    for host, port in _addresses(programs):
-        with suppress(OSError, HTTPException, ValueError, LookupError):
-            configuration = json.loads(_get(host, port, "/configz"))[_GROUP]
-            return RunningProxy(_get(host, port, "/proxyMode").strip().lower(),
-                                version_in_metrics(_get(host, port, "/metrics")),
-                                options_in_configuration(configuration))
+def ask_proxy(node: NodeState) -> RunningProxy | None:
+    """Return what the kube-proxy on a node says; None if there is none, or if it does not answer."""
+    answers = _answers(node)
+    with suppress(ValueError, LookupError):
+        configuration = json.loads(answers["/configz"])[_GROUP]
+        options = options_in_configuration(configuration)
+        name = answers["name"] or configuration.get("hostnameOverride") or configuration.get("HostnameOverride") or ""
+        return RunningProxy(answers["/proxyMode"].strip().lower(), version_in_metrics(answers["/metrics"]), options,
+                            str(name).strip().lower())
     return None
 
 
-def last_sync(programs: Sequence[OtherProgram]) -> float | None:
-    """Return when kube-proxy last updated the rules successfully, in seconds since 1970; None if it does not answer."""
-    for text in _metrics(programs):
-        found = _synced(text)
-        if found:
-            return float(found[1])
-    return None
+def last_sync(node: NodeState) -> float | None:
+    """Return when kube-proxy last updated the rules of any family, in seconds since 1970; None if that is unknown."""
+    return max(map(float, _synced(_answers(node).get("/metrics", ""))), default=None)
 
 
-def packet_counters(programs: Sequence[OtherProgram]) -> dict[str, int]:
+def packet_counters(node: NodeState) -> dict[str, int]:
     """Return the numbers of packets that kube-proxy counts in iptables mode since the node has started.
 
     The keys are ``ct_state_invalid_dropped`` and ``localhost_nodeports_accepted``. One that it does not count is
     missing: kube-proxy does so since version 1.31, if the kernel supports it.
     """
-    for text in _metrics(programs):
-        return {name: int(float(value)) for name, value in _counter(text)}
+    return {name: int(float(value)) for name, value in _counter(_answers(node).get("/metrics", ""))}
+
+
+def _answers(node: NodeState) -> dict[str, str]:
+    return node.fact("kube-proxy", lambda: _ask(node.programs(PROXY_PROGRAMS)), {})
+
+
+def _ask(programs: Sequence[OtherProgram]) -> dict[str, str]:
+    """Return the pages at the first address that answers, by path, and the node's name on the command line."""
+    for host, port in _addresses(programs) if programs else ():
+        pages = {}
+        with suppress(OSError):
+            for path in ("/configz", "/proxyMode", "/metrics"):
+                with suppress(HTTPException):
+                    pages[path] = _get(host, port, path)
+        if "/metrics" in pages:
+            used = [line for line in pages["/metrics"].splitlines() if _build(line) or _synced(line) or _counter(line)]
+            names = [found[1] for found in map(_name_flag, map(_command_line, programs)) if found]
+            return {**pages, "/metrics": "\n".join(used), "name": names[0] if names else ""}
     return {}
 
 
-def _metrics(programs: Sequence[OtherProgram]) -> Iterator[str]:
-    """Yield the metrics at each address that answers."""
-    for host, port in _addresses(programs):
-        with suppress(OSError, HTTPException):
-            yield _get(host, port, "/metrics")
+def _command_line(program: OtherProgram) -> str:
+    with suppress(OSError), open(f"/proc/{program.pid}/cmdline", encoding="utf-8", errors="replace") as file:
+        return file.read()
+    return ""
 
 
 def _addresses(programs: Sequence[OtherProgram]) -> Iterator[tuple[str, int]]:
@@ -107,8 +127,7 @@ def _configured_address(program: OtherProgram) -> str:
     """Return the metrics address from the command line or the configuration file of a process."""
     process = f"/proc/{program.pid}"
     with suppress(OSError):
-        with open(f"{process}/cmdline", encoding="utf-8", errors="replace") as file:
-            command = file.read()
+        command = _command_line(program)
         found, config = _metrics_flag(command), _config_flag(command)
         if found is None and config is not None:
             # In a container, the path is relative to the container's root directory.

@@ -6,12 +6,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from functools import lru_cache
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import packet_counters
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import cluster_for, options_for
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.findings import Finding, Result
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.node_ports import (
     address_findings,
@@ -28,15 +26,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.traffic import traffic_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import running_programs
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.rules_reader import Reader
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
 
 #: The first version with a stable nftables mode.
 _FIRST_VERSION = next(name for name, version in PROXY_VERSIONS.items() if version.nftables_mode)
 
 
-def check_node(params: dict[str, Any], objects: Sequence[Any], reader: Reader, warnings: list[str]) -> Iterator[Result]:
+def check_node(params: dict[str, Any], objects: Sequence[Any], context: RunContext,
+               warnings: list[str]) -> Iterator[Result]:
     """Yield the results of all checks.
 
     ``params``: those of ``kube_nat_chains``, with all detected values. ``objects``: those in the cluster file.
@@ -48,20 +46,21 @@ def check_node(params: dict[str, Any], objects: Sequence[Any], reader: Reader, w
         params = {**params, "layout": _FIRST_VERSION}
     cluster = cluster_for(params, objects, warnings)
     warnings += cluster.warnings
-    options = options_for(params, cluster)
-    kernel, counters = kernel_version(), packet_counters(running_programs(PROGRAMS))
+    options = options_for(params, cluster, context)
+    node = context.node
+    kernel, counters = kernel_version(), packet_counters(node)
     yield from old_versions(kernel, nft_version())
-    yield from stale_tables()
+    yield from stale_tables(node)
     yield from invalid_packets(kernel, options, counters)
     yield from unknown_addresses(options)
-    all_sets = lru_cache(maxsize=None)(reader.ipset.read_all)
-    for current in reader.rules():
+    for current in context.rules():
         family = current.tool.family
         services = service_ports(cluster, options, family)
         warnings += [text for text in services.warnings if text not in warnings]
         yield from localhost_findings(services.ports, options, family, counters.get("localhost_nodeports_accepted"))
         yield from address_findings(services.ports, options, family)
-        rules = RuleSet(family, current.dump.tables, Addresses.of_this_node(family), lambda name: all_sets().get(name))
+        rules = RuleSet(family, current.dump.tables, Addresses.of_node(node, family),
+                        lambda name: node.all_sets().get(name))
         yield from traffic_findings(rules, cluster, options, services)
 
 

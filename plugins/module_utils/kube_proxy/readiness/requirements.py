@@ -20,7 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import tool_version
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import nft_tables
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 #: kube-proxy does not start in nftables mode on older kernels.
 _KERNEL = (5, 13)
@@ -87,9 +87,9 @@ def calico_mode(mode: str | None) -> Iterator[Result]:
                       "3.32 or later")
 
 
-def stale_tables() -> Iterator[Finding]:
+def stale_tables(node: NodeState) -> Iterator[Finding]:
     """Yield a finding if a node in iptables mode also has the tables of nftables mode."""
-    if TABLE in nft_tables():
+    if TABLE in node.table_names():
         yield Finding("stale_rules", "Rules of both modes are active, because a table of nftables mode is left over",
                       _DELETE)
 

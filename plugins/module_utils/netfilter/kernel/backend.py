@@ -10,7 +10,7 @@ kube-proxy, the kubelet or Felix, only that one is used. A node with such chains
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
@@ -31,7 +31,7 @@ AUTO = "auto"
 #: Prefixes of the chains that show which backend Kubernetes and Calico use.
 _CHAIN_PREFIXES = ("KUBE-", "cali-")
 
-#: See :func:`read_all`.
+#: See :func:`merge_backends`.
 LEGACY_SUFFIX = " (legacy)"
 
 _TABLE_NAMES_FILE = {"ipv4": "/proc/net/ip_tables_names", "ipv6": "/proc/net/ip6_tables_names"}
@@ -77,8 +77,8 @@ def _is_ipv6_disabled() -> bool:
         return True
 
 
-def find_tools(family: str, backend: str, lock_timeout: int) -> IptablesTools:
-    """Find the iptables tools of an address family. Raises ``BackendError`` if those of ``backend`` are missing."""
+def find_tools(family: str, lock_timeout: int) -> IptablesTools:
+    """Find the iptables tools of an address family. Raises ``BackendError`` if there are none."""
     base = base_name(family)
     by_backend: dict[str, Iptables] = {}
     default = ""
@@ -91,9 +91,6 @@ def find_tools(family: str, backend: str, lock_timeout: int) -> IptablesTools:
         by_backend.setdefault(found, Iptables(family, found, (save, restore, find_tool(name)), version, lock_timeout))
     if not by_backend:
         raise BackendError(f"{family}: no {base}-save on this node: install the iptables package", True)
-    if backend != AUTO and backend not in by_backend:
-        raise BackendError(f"{family}: this node does not have the iptables backend {backend}, only "
-                           f"{', '.join(by_backend)}")
     return IptablesTools(family, by_backend, default)
 
 
@@ -106,20 +103,24 @@ def iptables_of_backend(family: str, backend: str, lock_timeout: int) -> Iptable
     return Iptables(family, backend, (name + "-save", name + "-restore", path), (), lock_timeout)
 
 
-def read_family(tools: IptablesTools, backend: str, tables: Sequence[str],
-                allow_both: bool = False) -> list[CurrentRules]:
-    """Detect the backend of an address family and read all its rules.
+def backends_to_read(tools: IptablesTools, backend: str) -> list[str]:
+    """Return the backends of this node that may have rules, the default one and the requested one."""
+    return [name for name in tools.by_backend
+            if name in (tools.default, backend) or _may_have_rules(tools.family, name)]
+
+
+def select_rules(tools: IptablesTools, dumps: Mapping[str, Dump], backend: str,
+                 allow_both: bool = False) -> list[CurrentRules]:
+    """Detect the backend of an address family, and return its rules.
 
     Arguments:
         backend: the requested backend or ``auto``
-        tables: tables that must be readable
+        dumps: the rules by backend
         allow_both: if both backends have Kubernetes or Calico chains, return both
 
     Raises ``BackendError`` if both backends have such chains, or only the one that was not requested.
     """
     family, by_backend, default = tools
-    dumps = {name: tool.save(tables) for name, tool in by_backend.items()
-             if name in (default, backend) or _may_have_rules(family, name)}
     in_use = [name for name, dump in dumps.items() if dump.has_chain(_CHAIN_PREFIXES)]
     if len(in_use) > 1:
         if allow_both and backend == AUTO:
@@ -134,13 +135,12 @@ def read_family(tools: IptablesTools, backend: str, tables: Sequence[str],
     return [CurrentRules(by_backend[selected], dumps[selected], family)]
 
 
-def read_all(tools: IptablesTools) -> Tables:
+def merge_backends(dumps: Mapping[str, Dump]) -> Tables:
     """Return the rules of all backends. If both have a table, ``LEGACY_SUFFIX`` follows the legacy one's name."""
     tables: Tables = {}
-    for backend in sorted(tools.by_backend, reverse=True):
-        if backend == tools.default or _may_have_rules(tools.family, backend):
-            found = tools.by_backend[backend].save(()).tables
-            tables.update({name + LEGACY_SUFFIX if name in tables else name: table for name, table in found.items()})
+    for backend in sorted(dumps, reverse=True):
+        found = dumps[backend].tables
+        tables.update({name + LEGACY_SUFFIX if name in tables else name: table for name, table in found.items()})
     return tables
 
 

@@ -11,6 +11,7 @@ import socket
 import struct
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT, Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
@@ -40,16 +41,19 @@ def nft_generation() -> int:
     return int.from_bytes(dict(attributes(answer, len(_GENERATION_REQUEST)))[_GENERATION_ID], "big")
 
 
-def nft_identity(generation: int) -> str:
+def nft_identity(generation: int | None) -> str | None:
     """Return a text that no other state of nftables has, also in other network namespaces and after a reboot.
 
-    ``generation``: that of the state. Raises ``OSError`` on Linux before 5.14.
+    ``generation``: that of the state. The result is None without it, and on Linux before 5.14.
     """
-    with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
-        boot = file.read().strip()
-    with socket.socket(socket.AF_UNIX) as one:
-        namespace = int.from_bytes(one.getsockopt(socket.SOL_SOCKET, _SO_NETNS_COOKIE, 8), sys.byteorder)
-    return f"{boot} {namespace} {generation}"
+    try:
+        with open("/proc/sys/kernel/random/boot_id", encoding="ascii") as file:
+            boot = file.read().strip()
+        with socket.socket(socket.AF_UNIX) as one:
+            namespace = int.from_bytes(one.getsockopt(socket.SOL_SOCKET, _SO_NETNS_COOKIE, 8), sys.byteorder)
+    except OSError:
+        return None
+    return None if generation is None else f"{boot} {namespace} {generation}"
 
 
 def rules_fingerprint(family: str, backend: str, tables: Sequence[str]) -> object:
@@ -73,3 +77,10 @@ def _table_info(one: socket.socket, level: int, table: str) -> bytes:
         error = ctypes.get_errno()
         raise OSError(error, os.strerror(error))
     return info.raw
+
+
+def current_generation() -> int | None:
+    """Return the generation of nftables, which each transaction increases; None if it is unknown."""
+    with suppress(OSError, LookupError):
+        return nft_generation()
+    return None

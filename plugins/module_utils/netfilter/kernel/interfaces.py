@@ -87,3 +87,12 @@ def _parse_route(family: int, message: bytes, expected_type: int) -> LocalRoute 
         # The interface was deleted since, for example together with its pod.
         return None
     return LocalRoute(IPV4 if family == socket.AF_INET else IPV6, socket.inet_ntop(family, fields[_RTA_DST]), interface)
+
+
+def interfaces() -> set[str]:
+    """Return the names of the interfaces in this network namespace."""
+    try:
+        with open("/proc/net/dev", encoding="utf-8") as table:
+            return {line.partition(":")[0].strip() for line in table if ":" in line}
+    except OSError:
+        return set()

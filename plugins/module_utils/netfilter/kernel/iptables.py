@@ -71,8 +71,12 @@ class Iptables:
         """Read all rules. Raises ``SaveFormatError`` if one of ``tables`` cannot be read completely."""
         result = run_tool(self._run_save)
         dump = Dump(result.stdout, (line.lstrip("# ") for line in result.stderr.splitlines() if line.strip()))
-        check_complete(dump, tables, f"{self.family}: {os.path.basename(self._save)}")
+        self.check(dump, tables)
         return dump
+
+    def check(self, dump: Dump, tables: Sequence[str]) -> None:
+        """Raise ``SaveFormatError`` if a result of :meth:`save` does not have one of ``tables`` completely."""
+        check_complete(dump, tables, f"{self.family}: {os.path.basename(self._save)}")
 
     @property
     def can_list_chains(self) -> bool:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import socket
 import struct
+from functools import cached_property
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, ToolError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
@@ -14,27 +15,38 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.net
     NETLINK_NETFILTER,
     Netlink,
     attribute,
+    attributes,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool, run_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 
 # Constants of linux/netfilter/nf_tables.h.
 _GET_RULE = 0xA07
 _RULE_TABLE, _RULE_CHAIN = 1, 2
 _FAMILY_NUMBERS = {"ip": socket.AF_INET, "ip6": socket.AF_INET6}
 
+_NFT_GET_TABLE, _NFT_GET_CHAIN = 0xA01, 0xA04
+_NFTA_TABLE_NAME = 1
+_NFTA_CHAIN_TABLE, _NFTA_CHAIN_HOOK = 1, 4
+#: The families whose chains packets meet, by number.
+_NFT_FAMILIES = {IPV4: {1: "inet", 2: "ip"}, IPV6: {1: "inet", 10: "ip6"}}
+_NFGENMSG = bytes(4)
 _NO_TABLE = "No such file or directory"
 
 
 class Nft:
-    """The command ``nft``. Raises ``BackendError`` if the node does not have it."""
+    """The command ``nft``. Its methods raise ``BackendError`` if the node does not have it."""
 
     def __init__(self) -> None:
+        #: The number of transactions that this object has carried out.
+        self.transactions = 0
+
+    @cached_property
+    def _path(self) -> str:
         path = find_tool("nft")
         if path is None:
             raise BackendError("no nft on this node: install the nftables package", missing=True)
-        self._path = path
-        #: The number of transactions that this object has carried out.
-        self.transactions = 0
+        return path
 
     def list_table(self, family: str, name: str) -> str | None:
         """Return the text of a table, None if it does not exist. ``family``: as nft calls it, such as ``ip6``."""
@@ -67,3 +79,30 @@ def has_rules(family: str, table: str, chain: str) -> bool:
             return bool(link.dump(_GET_RULE, request))
     except OSError:
         return False
+
+
+def nft_tables() -> list[str]:
+    """Return the names of the nftables tables in this network namespace; none if the kernel has no nftables."""
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            messages = link.dump(_NFT_GET_TABLE, _NFGENMSG)
+    except OSError:
+        return []
+    return sorted({_text(dict(attributes(message, len(_NFGENMSG))).get(_NFTA_TABLE_NAME, b"")) for message in messages})
+
+
+def filtering_nft_tables(family: str) -> list[str]:
+    """Return the nftables tables in which packets of an address family meet rules, such as ``inet firewall``."""
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            messages = link.dump(_NFT_GET_CHAIN, _NFGENMSG)
+    except OSError:
+        return []
+    families = _NFT_FAMILIES[family]
+    chains = ((message[0], dict(attributes(message, len(_NFGENMSG)))) for message in messages)
+    return sorted({f"{families[number]} {_text(chain[_NFTA_CHAIN_TABLE])}" for number, chain in chains
+                   if number in families and _NFTA_CHAIN_HOOK in chain})
+
+
+def _text(name: bytes) -> str:
+    return name.rstrip(b"\0").decode("utf-8", "replace")

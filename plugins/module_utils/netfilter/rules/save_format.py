@@ -51,6 +51,8 @@ class Dump:
 
     def has_chain(self, prefixes: Sequence[str]) -> bool:
         """Return True if the name of any chain starts with one of the prefixes. Does not parse."""
+        if not self.text:
+            return any(name.startswith(tuple(prefixes)) for table in self.tables.values() for name in table.chains)
         return any(f"\n:{prefix}" in self.text for prefix in prefixes)
 
 

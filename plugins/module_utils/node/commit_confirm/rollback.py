@@ -30,7 +30,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.guard import ArmedGuard
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.snapshot import (
-    find_all_tools,
     read_snapshot,
     take_snapshot,
     write_snapshot,
@@ -42,6 +41,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
 
@@ -87,7 +87,7 @@ def plan_rollback(state_dir: StateDir, lock_timeout: int, rebooted: bool = False
     if snapshot is None:
         raise StateError(f"{state_dir.file(*guard.SNAPSHOT)} is missing, so the old state is unknown")
     modules = guard.read_modules(state_dir, guard.WRITTEN) if state_dir.exists(*guard.WRITTEN) else []
-    return plan_steps(snapshot, modules, find_all_tools(lock_timeout), rebooted) if modules or rebooted else []
+    return plan_steps(snapshot, modules, KernelState(lock_timeout), rebooted) if modules or rebooted else []
 
 
 def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, lock_timeout: int = LOCK_TIMEOUT,
@@ -119,7 +119,7 @@ def plan_previous(state_dir: StateDir, lock_timeout: int) -> tuple[list[Step], l
     modules = guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
     configurations = [previous.applied.get(module, Configuration(module, None)) for module in modules
                       if last_applied.read(state_dir, APPLIED, module) != previous.applied.get(module)]
-    return plan_steps(previous, modules, find_all_tools(lock_timeout)), configurations
+    return plan_steps(previous, modules, KernelState(lock_timeout)), configurations
 
 
 def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_TIMEOUT) -> None:

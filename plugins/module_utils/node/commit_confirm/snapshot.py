@@ -13,11 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
     AUTO,
     CurrentRules,
     IptablesTools,
-    find_tools,
-    node_families,
-    read_family,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
     FAMILIES,
     IPV4,
@@ -29,6 +25,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node import last_app
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.owned import TABLES, OwnedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.tables import read_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_APPLIED
@@ -55,31 +53,31 @@ class Snapshot(NamedTuple):
 def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
     """Read the current state of the node. Raises ``NetfilterError``."""
     families = {}
-    ipset = Ipset()
-    tools = find_all_tools(lock_timeout)
-    for family in node_families(include_disabled=True):
+    node = KernelState(lock_timeout)
+    tools = find_all_tools(node)
+    for family in node.families(include_disabled=True):
         owned = OwnedState(family)
-        current = read_rules(tools[family], AUTO) if family in tools else []
+        current = read_rules(node, family, AUTO) if family in tools else []
         families[family] = FamilySnapshot({one.tool.backend: owned.select(one.dump.tables) for one in current},
-                                          ipset.read(sorted(owned.sets), needed=False))
-    return Snapshot(families, {one.module: one for one in last_applied.read_all(state_dir)}, read_tables())
+                                          node.sets(sorted(owned.sets), needed=False))
+    return Snapshot(families, {one.module: one for one in last_applied.read_all(state_dir)}, read_tables(node))
 
 
-def find_all_tools(lock_timeout: int) -> dict[str, IptablesTools]:
+def find_all_tools(node: NodeState) -> dict[str, IptablesTools]:
     """Return the iptables tools by family. A node may lack those for IPv6."""
     tools = {}
     for family in FAMILIES:
         try:
-            tools[family] = find_tools(family, AUTO, lock_timeout)
+            tools[family] = node.tools(family)
         except BackendError as error:
             if family == IPV4 or not error.missing:
                 raise
     return tools
 
 
-def read_rules(tools: IptablesTools, backend: str) -> list[CurrentRules]:
+def read_rules(node: NodeState, family: str, backend: str) -> list[CurrentRules]:
     """Read the rules of a family on this backend, or with ``AUTO`` on all backends that have Kubernetes rules."""
-    return read_family(tools, backend, TABLES, allow_both=True)
+    return node.rules(family, backend, TABLES, allow_both=True)
 
 
 def write_snapshot(state_dir: StateDir, snapshot: Snapshot, path: tuple[str, str]) -> None:

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple, Union
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names as felix_names
@@ -20,10 +20,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
     AUTO,
     CurrentRules,
     IptablesTools,
-    node_families,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState, DesiredTable, Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs, set_diffs
@@ -34,21 +32,23 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.snapshot import (
     FamilySnapshot,
     Snapshot,
+    find_all_tools,
     read_rules,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.tables import TableStep, plan_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.node.modules import MODULES
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.apply import (
-    FamilyState,
-    PlannedChange,
-    changed_chains,
-    undo_change,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import (
     finish_cleanup,
     merge_selectors,
     recorded_selectors,
     start_cleanup,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import (
+    FamilyState,
+    PlannedChange,
+    changed_chains,
+    undo_change,
 )
 
 
@@ -93,35 +93,34 @@ class RollbackStep(NamedTuple):
 Step = Union[RollbackStep, TableStep]
 
 
-def plan_steps(snapshot: Snapshot, modules: Collection[str], tools: Mapping[str, IptablesTools],
-               rebooted: bool = False) -> list[Step]:
+def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState, rebooted: bool = False) -> list[Step]:
     """Return the steps that restore what these modules own. Reads the node and writes nothing.
 
     What other modules own stays as it is, because kube-proxy or Felix may manage it. ``rebooted``: the node may have
     lost all rules. Then also restore what another module owns, if nothing of it exists. Raises ``NetfilterError``.
     """
-    families = dict.fromkeys((*snapshot.families, *node_families(include_disabled=True)))
+    tools = find_all_tools(node)
+    families = dict.fromkeys((*snapshot.families, *node.families(include_disabled=True)))
     steps: list[Step] = [step for family in families if family in tools for step in _plan_family(
-        tools[family], snapshot.families.get(family, FamilySnapshot({}, {})), modules, rebooted)]
-    tables = plan_tables(snapshot.tables, modules, rebooted)
+        node, tools[family], snapshot.families.get(family, FamilySnapshot({}, {})), modules, rebooted)]
+    tables = plan_tables(node, snapshot.tables, modules, rebooted)
     # If the mode of kube-proxy has changed since, the old rules must be complete before the new ones are removed.
     return [*tables, *steps] if any(snapshot.tables.values()) else [*steps, *tables]
 
 
-def _plan_family(tools: IptablesTools, snapshot: FamilySnapshot, modules: Collection[str],
+def _plan_family(node: NodeState, tools: IptablesTools, snapshot: FamilySnapshot, modules: Collection[str],
                  rebooted: bool) -> Iterator[RollbackStep]:
     family = tools.family
-    ipset = Ipset()
-    current = {one.tool.backend: one for one in read_rules(tools, AUTO)}
+    current = {one.tool.backend: one for one in read_rules(node, family, AUTO)}
     if rebooted:
         modules = [name for name in MODULES
-                   if name in modules or not _exists(OwnedState(family, (name,)), current.values(), ipset)]
+                   if name in modules or not _exists(OwnedState(family, (name,)), current.values(), node)]
     owned = OwnedState(family, modules)
     for backend, tables in snapshot.tables.items():
         if backend not in current and any(owned.chains(tables).values()):
             if backend not in tools.by_backend:
                 raise BackendError(f"{family}: the old rules were in backend {backend}, which this node no longer has")
-            current.update({one.tool.backend: one for one in read_rules(tools, backend)})
+            current.update({one.tool.backend: one for one in read_rules(node, family, backend)})
     changes = owned.set_changes(snapshot.sets, [*snapshot.tables.values(), *(one.dump.tables
                                                                              for one in current.values())])
     # First remove rules from backends that had none in the snapshot. The backends of a family share its sets: restore
@@ -129,33 +128,33 @@ def _plan_family(tools: IptablesTools, snapshot: FamilySnapshot, modules: Collec
     ordered = sorted(current.values(), key=lambda one: one.tool.backend in snapshot.tables)
     for one in ordered:
         own_changes = [change for change in changes if one is (ordered[0] if change.before else ordered[-1])]
-        yield _plan_step(owned, one, snapshot.tables.get(one.tool.backend, {}), own_changes, ipset)
+        yield _plan_step(owned, one, snapshot.tables.get(one.tool.backend, {}), own_changes, node)
 
 
-def _exists(owned: OwnedState, current: Iterable[CurrentRules], ipset: Ipset) -> bool:
+def _exists(owned: OwnedState, current: Iterable[CurrentRules], node: NodeState) -> bool:
     """Return True if the node has any owned chain or set."""
     return (any(chains for one in current for chains in owned.chains(one.dump.tables).values())
-            or bool(ipset.read(sorted(owned.sets), needed=False)))
+            or bool(node.sets(sorted(owned.sets), needed=False)))
 
 
 def _plan_step(owned: OwnedState, current: CurrentRules, before: Tables, changes: list[SetChange],
-               ipset: Ipset) -> RollbackStep:
+               node: NodeState) -> RollbackStep:
     now = current.dump.tables
     plan = owned.plan_between(before, now)
-    sets = ipset.read((change.name for change in changes), needed=any(change.before for change in changes))
+    sets = node.sets((change.name for change in changes), needed=any(change.before for change in changes))
     # A node without the ipset tool has no sets, and must not need the tool to remove them.
     changes = [change for change in changes if change.before is not None or change.name in sets]
     tables = {name: DesiredTable({}, (), lambda _chain: False) for name in TABLES}
-    state = FamilyState(current, DesiredState(owned.family, tables), sets, ipset)
+    state = FamilyState(current, DesiredState(owned.family, tables), sets, Ipset())
     undo_plan = undo(plan, now)
     return RollbackStep(PlannedChange(state, plan, changes), undo_plan, undo_sets(changes, sets),
-                        _stale_flows(owned, now, before) if undo_plan else [])
+                        _stale_flows(owned, now, before, node) if undo_plan else [])
 
 
-def _stale_flows(owned: OwnedState, now: Tables, before: Tables) -> list[FlowSelector]:
+def _stale_flows(owned: OwnedState, now: Tables, before: Tables, node: NodeState) -> list[FlowSelector]:
     old, new = owned.chains(now), owned.chains(before)
     floating_ips = [chains.get("nat", {}).get(felix_names.FIP_DNAT, ()) for chains in (old, new)]
-    return [*stale_flows(old, new, owned.family, local_addresses(), {}),
+    return [*stale_flows(old, new, owned.family, node.addresses(), {}),
             *stale_flows_between(floating_ips[0], floating_ips[1], owned.family)]
 
 

@@ -17,15 +17,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.stale_flows import select_stale_flows
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import table_diff
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.other_programs import nft_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.table_tool import TableTool
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.apply import TableTool
 
 _MODULE = "kube_nat_chains"
 
@@ -65,31 +64,31 @@ class TableStep(NamedTuple):
         return self.label
 
 
-def read_tables() -> dict[str, str | None]:
+def read_tables(node: NodeState) -> dict[str, str | None]:
     """Return the text of kube-proxy's table by family, None if it does not exist.
 
     Empty if the node has no nft. Then no module has written a table. Raises ``NetfilterError``.
     """
-    if TABLE not in nft_tables():
+    if TABLE not in node.table_names():
         return dict.fromkeys(FAMILIES)
     try:
-        nft = Nft()
+        return {family: node.table_text(family, TABLE) for family in FAMILIES}
     except BackendError:
         return {}
-    return {family: nft.list_table(NFT_FAMILIES[family], TABLE) for family in FAMILIES}
 
 
-def plan_tables(before: Mapping[str, str | None], modules: Collection[str], rebooted: bool) -> Iterator[TableStep]:
+def plan_tables(node: NodeState, before: Mapping[str, str | None], modules: Collection[str],
+                rebooted: bool) -> Iterator[TableStep]:
     """Yield the steps that restore the tables of a snapshot, if these modules own them.
 
     ``rebooted``: also restore tables that no longer exist.
     """
-    exists = TABLE in nft_tables()
+    exists = TABLE in node.table_names()
     if not (_MODULE in modules or (rebooted and not exists)) or not (exists or any(before.values())):
         return
     nft = Nft()
     for family, text in before.items():
         tool = TableTool(nft, family, TABLE, is_of_service)
-        now, old = tool.read(), None if text is None else parse_table(text)
+        now, old = node.table(family, TABLE), None if text is None else parse_table(text)
         yield TableStep(tool, old, tool.plan(now, old), select_stale_flows(
-            udp_frontends(now), udp_frontends(old), family, local_addresses(), {}))
+            udp_frontends(now), udp_frontends(old), family, node.addresses(), {}))

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import ExitStack
 from functools import partial
 from itertools import chain
 from typing import Any, NamedTuple
@@ -17,7 +16,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module im
     health_check_addresses,
     provider_for,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import service_in
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
     health_checks,
     read_namespaces,
@@ -31,18 +29,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fin
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import LEGACY, Iptables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import describe_counts
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard
 from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.resources import KINDS, Objects, follows_cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.node.modules import MODULES
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.rules_reader import (
-    KnownRules,
-    Reader,
-    open_reader,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import RunResult, run
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import Provider, RunOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 
 KUBE_PROXY = "kube_nat_chains"
@@ -67,9 +64,10 @@ class ModuleUpdater:
     def __init__(self, state_dir: StateDir, module: str, log: Callable[[str], None]) -> None:
         self._state_dir, self._module, self._log = state_dir, module, log
         self._memo = Memo()
-        self._known: KnownRules | None = None
-        #: The rules after the last successful update, also while the next one runs.
-        self._rules: Sequence[CurrentRules] = ()
+        #: The node as the last update has left it; None if that has failed.
+        self._known: KernelState | None = None
+        #: The iptables rules after the last successful update, also while the next one runs. None in nftables mode.
+        self._rules: Sequence[CurrentRules] | None = ()
         #: What the last successful update depended on.
         self._input: object = None
         #: The rules that it has left, as far as that is cheap to find out. Empty if the module also has sets, or if
@@ -80,8 +78,7 @@ class ModuleUpdater:
 
     def is_untouched(self) -> bool:
         """Return whether nobody has changed the rules since the last update."""
-        return self._known is not None and bool(self._fingerprints) and (
-            self._fingerprints == self._read_fingerprints(self._known))
+        return self._known is not None and bool(self._fingerprints) and self._fingerprints == self._read_fingerprints()
 
     def update(self, configuration: Configuration, objects: Objects, compare: bool) -> Updated | None:
         """Update the rules, if their input has changed since the last successful update. Otherwise return None.
@@ -100,23 +97,24 @@ class ModuleUpdater:
         options = RunOptions.from_params(params, check_mode=False)
         # On nft, the first comparison cannot tell whether other programs change rules while it reads them.
         is_first = self._known is None
-        before = self._read_fingerprints(self._known) if self._known and (compare or self.is_untouched()) else []
+        before = self._read_fingerprints() if self._known and (compare or self.is_untouched()) else []
         known, self._known, self._input = self._known, None, None
         warnings: list[str] = []
-        with ExitStack() as stack:
-            reader: Reader
-            if known is not None and not compare:
-                reader = known
-            else:
-                reader = stack.enter_context(open_reader(MODULES[self._module], params, options))
-            done = run(options, reader, partial(self._build, params, needed), warnings.append,
-                       partial(guard.begin_write, self._state_dir, None, self._module))
-            self._known = KnownRules(reader, done.changes, done.known_tables)
-        self._rules = self._known.rules()
-        has_sets = any(state.set_names for state in done.states)
-        after = self._read_fingerprints(self._known) if (before or is_first) and not has_sets else []
+        module = MODULES[self._module]
+        context = RunContext(options, module.tables, None if compare else known)
+        if context.node is not known:
+            context.read_ahead()
+        done = run(context, partial(self._build, params, needed, context), warnings.append,
+                   partial(guard.begin_write, self._state_dir, None, self._module))
+        self._known = KernelState(options.lock_timeout)
+        for plan in done.plans:
+            plan.hand_over(self._known)
+        self._rules = None if done.plans[0].name == "nftables" else [
+            one._replace(dump=self._known.dumps(one.tool.family)[one.tool.backend]) for one in context.rules()]
+        has_sets = bool(module.absent_state(IPV4).owned_sets)
+        after = self._read_fingerprints() if (before or is_first) and not has_sets else []
         # On legacy, the update itself changes the fingerprints, but its verification compares whole tables.
-        is_legacy = any(one.tool.backend == LEGACY for one in self._known.rules())
+        is_legacy = any(one.tool.backend == LEGACY for one in self._rules or ())
         self._fingerprints = after if is_legacy or after == before else []
         self._input = new_input
         for warning in warnings:
@@ -129,30 +127,30 @@ class ModuleUpdater:
         """Return the number of kube-proxy's rules by address family and table."""
         return {(one.tool.family, name): sum(len(rules) for chain, rules in table.chains.items()
                                              if chain.startswith("KUBE-"))
-                for one in self._rules for name, table in one.dump.tables.items()}
+                for one in self._rules or () for name, table in one.dump.tables.items()}
 
-    def _build(self, params: dict[str, Any], objects: Objects | None) -> Provider:
+    def _build(self, params: dict[str, Any], objects: Objects | None, context: RunContext) -> Dataplane:
         if objects is None:
-            return MODULES[self._module].build(params, None)
+            return MODULES[self._module].build(params, None, context)
         namespaces: dict[str, list[dict[str, Any]]] = {}
         for by_namespace in objects.values():
             for namespace, items in by_namespace.items():
                 namespaces.setdefault(namespace, []).extend(items)
         if self._module != KUBE_PROXY:
-            return MODULES[self._module].build(params, list(chain.from_iterable(namespaces.values())))
+            return MODULES[self._module].build(params, list(chain.from_iterable(namespaces.values())), context)
         self._memo.start_round()
         cluster = read_namespaces(namespaces, PROXY_VERSIONS[params["layout"]], self._memo)
         self._health_checks = (health_checks(cluster, node_name_of(params["node_name"])),
-                               health_check_addresses(params, cluster))
-        return provider_for(params, cluster, [], self._memo)
+                               health_check_addresses(params, cluster, context))
+        return provider_for(params, cluster, [], context, self._memo)
 
-    def _read_fingerprints(self, known: KnownRules) -> list[object]:
+    def _read_fingerprints(self) -> list[object]:
         """Return one value for each family; none if the kernel does not tell."""
         try:
-            if known.known_tables is not None:
+            if self._rules is None:
                 return [nft_generation() - Iptables.transactions]
             return [rules_fingerprint(one.tool.family, one.tool.backend, MODULES[self._module].tables)
-                    for one in known.rules()]
+                    for one in self._rules]
         except OSError:
             return []
 
@@ -161,11 +159,7 @@ def _summary(done: RunResult) -> str:
     """Return which services have changed, and how many chains, rules and so on."""
     if not done.result["changed"]:
         return ""
-    names = list(dict.fromkeys(write.chain.title.partition(" ")[0] for change in done.changes
-                               for table in change.plan.tables for write in table.writes if write.chain.title))
-    for state in done.tables:
-        changed = state.tool.plan(state.current, state.desired).chains
-        names += [name for name in dict.fromkeys(service_in(one.name) for one in changed) if name]
+    names = done.plans[0].changed_services()
     more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
     services = f"{', '.join(names[:_NAMED])}{more}: " if names else ""
     return services + describe_counts(done.result["plan"])

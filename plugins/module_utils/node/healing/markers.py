@@ -16,19 +16,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import HAS_RULE, HAS_RULES
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredTable
     from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import RunResult
-
-#: kube-proxy's markers. All chains of Felix are markers. Each chain costs one process, and on the legacy backend a copy
-#: of its table.
-_KUBE_PROXY_CHAINS = ("KUBE-SERVICES", "KUBE-POSTROUTING", "KUBE-PROXY-CANARY")
-
-#: Kinds of markers: a chain exists, a chain has any rule, a chain has one particular rule.
-_EXISTS, _HAS_RULES, _HAS_RULE = "exists", "has rules", "has rule"
 
 _LOCK_TIMEOUT = 10
 
@@ -39,28 +31,7 @@ def find_markers(done: RunResult) -> dict[str, Any]:
     ``rules`` is a list of markers: family, backend, table, chain, kind, and a rule or ``""``. ``sets`` tells for the
     name of each set whether it must have members. ``nftables`` has family, table and name of chains that have rules.
     """
-    rules: list[list[str]] = []
-    sets: dict[str, bool] = {}
-    for state in done.states:
-        tool = state.current.tool
-        for name, table in state.desired.tables.items():
-            rules += [[tool.family, tool.backend, name, *marker] for marker in _markers_of(table)]
-        sets.update({one.name: bool(one.members) for one in state.desired.sets})
-    chains = [[NFT_FAMILIES[one.tool.family], one.tool.name, name] for one in done.tables if one.desired
-              for name, chain in one.desired.chains.items() if any("hook" in line for line in chain.declaration)]
-    return {"rules": rules, "sets": sets, **({"nftables": chains} if chains else {})}
-
-
-def _markers_of(table: DesiredTable) -> list[list[str]]:
-    markers = [[chain.name, _HAS_RULES if chain.rules and not chain.exists_only else _EXISTS, ""]
-               for chain in table.chains.values()
-               if chain.name in _KUBE_PROXY_CHAINS or not chain.name.startswith("KUBE-")]
-    markers += [[jump.parent, _HAS_RULE, jump.rule] for jump in table.jumps]
-    for shared in table.shared_chains:
-        markers += [[shared.name, _HAS_RULE, one.rule] for one in shared.rules]
-        if shared.rules:
-            markers += [[jump.parent, _HAS_RULE, jump.rule] for jump in shared.jumps]
-    return markers
+    return {"rules": [], "sets": {}, **(done.plans[0].markers() if done.plans else {})}
 
 
 class MarkerCheck:
@@ -90,11 +61,11 @@ class MarkerCheck:
 
     def _missing_rule(self, family: str, backend: str, table: str, chain: str, kind: str, rule: str) -> list[str]:
         place = f"chain {chain} in {family} {table}"
-        if kind != _HAS_RULE:
+        if kind != HAS_RULE:
             first = self._tool(family, backend).first_rule(table, chain)
             if first is None:
                 return [place]
-            return [f"rules of {place}"] if kind == _HAS_RULES and not first else []
+            return [f"rules of {place}"] if kind == HAS_RULES and not first else []
         key = (family, backend, table, chain)
         if key not in self._chains:
             self._chains[key] = self._tool(family, backend).rules_of(table, chain)

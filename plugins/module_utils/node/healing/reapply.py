@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node import last_app
 from ansible_collections.metal.nodenet.plugins.module_utils.node.healing.markers import find_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.node.modules import MODULES
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.rules_reader import open_reader
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir
@@ -36,10 +36,10 @@ def _reapply(state_dir: StateDir, configuration: Configuration, log: Log) -> boo
     params = configuration.params_for_rerun()
     try:
         _check_cluster_file(state_dir, configuration)
-        options = RunOptions.from_params(params, check_mode=False)
-        with open_reader(MODULES[module], params, options) as reader:
-            done = run(options, reader, partial(MODULES[module].build, params, None),
-                       lambda warning: log(f"{module}: warning: {warning}"))
+        context = RunContext(RunOptions.from_params(params, check_mode=False), MODULES[module].tables)
+        context.read_ahead()
+        done = run(context, partial(MODULES[module].build, params, None, context),
+                   lambda warning: log(f"{module}: warning: {warning}"))
     except (NetfilterError, ValueError) as error:
         log(f"{module}: NOT restored: {error}")
         return False

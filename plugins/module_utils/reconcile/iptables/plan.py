@@ -6,13 +6,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import lru_cache
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX, CurrentRules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import LEGACY
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Table, Tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs, set_diffs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import keep_referenced_sets, plan_sets
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import (
@@ -21,26 +20,36 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summa
     plan_hash,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.apply import FamilyState, PlannedChange, apply_all
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run_plan import PlanSummary
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions, StateProvider
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import (
+    FamilyState,
+    PlannedChange,
+    apply_all,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import markers_of
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import known_pods
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import RulesChange
 
+if TYPE_CHECKING:
+    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
+
 
 class IptablesPlan:
-    """Implements :class:`RunPlan`."""
+    """Implements :class:`DataplanePlan`."""
 
-    def __init__(self, states: Sequence[FamilyState], provider: StateProvider, options: RunOptions, timer: PhaseTimer,
-                 warnings: list[str]) -> None:
-        """``warnings`` receives warnings about the plan."""
-        self._provider, self._options, self._timer = provider, options, timer
-        #: The plan for each family.
-        self.changes = [_plan(state, warnings) for state in states]
+    name = "iptables"
+
+    def __init__(self, states: Sequence[FamilyState], dataplane: IptablesDataplane, context: RunContext) -> None:
+        self._dataplane = dataplane
+        self._node, self._options, self._timer = context.node, context.options, context.timer
+        with self._timer.phase("plan"):
+            #: The plan for each family.
+            self.changes = [_plan(state, context.warnings) for state in states]
         #: The rules at the end of the run. None if they were not read completely.
         self.rules: Sequence[CurrentRules] | None = [one.state.current for one in self.changes]
 
@@ -59,20 +68,20 @@ class IptablesPlan:
     def stale_flows(self) -> list[FlowSelector]:
         """Return the flows that are stale when the node has its desired state."""
         return [selector for change in self.changes
-                for selector in self._provider.stale_flows(change.state.current.dump.tables, change.state.desired)]
+                for selector in self._dataplane.stale_flows(change.state.current.dump.tables, change.state.desired)]
 
     def diff(self) -> list[dict[str, str]]:
         """Return the changes as an Ansible diff."""
         return [entry for change in self.changes if change
-                for entry in _diff(change, self._provider, self._options.diff_limit)]
+                for entry in _diff(change, self._dataplane, self._options.diff_limit)]
 
     def differences(self) -> dict[str, Any]:
         """Return the changes by name, as in the module's result."""
-        return self._provider.differences(self.changes)
+        return self._dataplane.differences(self.changes)
 
     def service_of(self, rule: str) -> str:
         """Return the service that a rule names; empty if it names none."""
-        return self._provider.service_of(rule)
+        return self._dataplane.service_of(rule)
 
     def rules_changes(self) -> Iterator[RulesChange]:
         """Yield all rules of each family that changes, before and after the run."""
@@ -81,28 +90,46 @@ class IptablesPlan:
                 family = change.state.desired.family
                 changed_sets = {one.name: one.after and CurrentSet(one.after.type, "", one.after.maxelem,
                                                                    one.after.members) for one in change.sets}
-                before = RuleSet(family, change.state.current.dump.tables, self._addresses(family),
-                                 _find_set(change, {}))
+                before = RuleSet(family, change.state.current.dump.tables,
+                                 Addresses.of_node(self._node, family, self._dataplane.node_addresses),
+                                 _find_set(self._node, change, {}))
                 yield RulesChange(before, before.with_tables(
-                    change.tables_after, _find_set(change, changed_sets) if changed_sets else None), changed_sets,
-                    known_pods(family, self._provider.pods))
+                    change.tables_after, _find_set(self._node, change, changed_sets) if changed_sets else None),
+                    changed_sets, known_pods(family, self._dataplane.pods))
 
-    def tables_after(self, family: str, tables: Mapping[str, Table]) -> Tables:
-        """Return the rules of both backends of a family, which ``read_all`` has returned, as they are after the run."""
-        after = dict(tables)
-        for change in self.changes:
-            if change.state.desired.family == family:
-                suffix = LEGACY_SUFFIX if change.state.current.tool.backend == LEGACY else ""
-                after.update({name + suffix if name + suffix in tables else name: table
-                              for name, table in change.tables_after.items()})
-        return after
+    def rules_around(self, change: RulesChange) -> RulesChange:
+        """Return the rules before and after a run that also carries out this plan."""
+        after = dict(change.after.tables)
+        for one in self.changes:
+            if one.state.desired.family == change.after.family:
+                suffix = LEGACY_SUFFIX if one.state.current.tool.backend == LEGACY else ""
+                after.update({name + suffix if name + suffix in after else name: table
+                              for name, table in one.tables_after.items()})
+        return change._replace(after=change.after.with_tables(after))
 
-    def _addresses(self, family: str) -> Addresses:
-        """Return the addresses of the node; for saved rules, those that the module knows."""
-        if self._options.saves:
-            known = [text for text in self._provider.node_addresses if family_of(text) == family]
-            return Addresses.of(family, {"": known})
-        return Addresses.of_this_node(family)
+    def markers(self) -> dict[str, Any]:
+        """Return the marker rules, and whether each set has members."""
+        states = [one.state for one in self.changes]
+        return {"rules": [[state.desired.family, state.current.tool.backend, name, *marker] for state in states
+                          for name, table in state.desired.tables.items() for marker in markers_of(table)],
+                "sets": {one.name: bool(one.members) for state in states for one in state.desired.sets}}
+
+    def changed_services(self) -> list[str]:
+        """Return the service ports whose chains change."""
+        return list(dict.fromkeys(write.chain.title.partition(" ")[0] for change in self.changes
+                                  for table in change.plan.tables for write in table.writes if write.chain.title))
+
+    def identity(self) -> dict[str, Any] | None:
+        """Return the digests of the rules. Sets have none."""
+        if self.rules is None or any(one.state.set_names for one in self.changes):
+            return None
+        return {"rules": rules_digests(self.rules)}
+
+    def hand_over(self, node: KernelState) -> None:
+        """Tell the state of the next run which rules this one has left."""
+        for one in self.changes:
+            tool = one.state.current.tool
+            node.assume_rules(self._node.tools(tool.family), tool.backend, one.tables_after)
 
     def apply(self, summarize: Callable[[], dict[str, Any]], warnings: list[str], undos: list[Undo]) -> dict[str, Any]:
         """Write the plan and verify it. Return the result of ``summarize``."""
@@ -115,6 +142,12 @@ class IptablesPlan:
         return result
 
 
+def rules_digests(current: Sequence[CurrentRules]) -> dict[str, str]:
+    """Return a text for the rules of each family that differs for other rules or tools."""
+    return {one.label: " ".join([one.tool.backend, ".".join(map(str, one.tool.version)), one.dump.digest])
+            for one in current}
+
+
 def _plan(state: FamilyState, warnings: list[str]) -> PlannedChange:
     plan = plan_family(state.current.dump.tables, state.desired)
     warnings += plan.warnings
@@ -123,22 +156,20 @@ def _plan(state: FamilyState, warnings: list[str]) -> PlannedChange:
     return PlannedChange(state, plan, keep_referenced_sets(plan_sets(state.sets, state.desired), plan, warnings))
 
 
-def _diff(change: PlannedChange, provider: StateProvider, limit: int) -> list[dict[str, str]]:
+def _diff(change: PlannedChange, dataplane: IptablesDataplane, limit: int) -> list[dict[str, str]]:
     label = change.state.current.label
     removals = {name: rules for table in change.plan.tables for name, rules in table.removals.items()}
     # A diff above the limit shows only counts.
-    titles = {} if 0 < limit < len(removals) else provider.titles(removals)
+    titles = {} if 0 < limit < len(removals) else dataplane.titles(removals)
     return [*set_diffs(change.sets, label, limit), *rule_diffs(change.plan, titles, label, limit)]
 
 
-def _find_set(change: PlannedChange,
+def _find_set(node: NodeState, change: PlannedChange,
               changed: Mapping[str, CurrentSet | None]) -> Callable[[str], CurrentSet | None]:
     """Return a function that returns an ipset, before or after the change."""
-    all_sets = lru_cache(maxsize=None)(change.state.ipset.read_all)
-
     def find(name: str) -> CurrentSet | None:
         if name in changed:
             return changed[name]
-        return change.state.sets.get(name) or all_sets().get(name)
+        return change.state.sets.get(name) or node.all_sets().get(name)
 
     return find

@@ -5,12 +5,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable
 from contextlib import suppress
-from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import nft_generation
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
+    current_generation,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
@@ -21,48 +22,19 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.s
 _LARGE = 1000
 
 
-class KnownTables(NamedTuple):
-    """Tables that were read, or that a run has left."""
-
-    #: That of nftables at this time; None if it is unknown.
-    generation: int | None
-    #: By address family. None: the table does not exist.
-    tables: Mapping[str, NftTable | None]
-    #: Whether this run has read them. Others are used only if nftables still has the same generation.
-    is_recent: bool = False
-
-
-def read_tables(tools: Sequence[TableTool]) -> KnownTables:
-    """Read the tables for this run. Raises ``NetfilterError``."""
-    generation = current_generation()
-    return KnownTables(generation, {tool.family: tool.read() for tool in tools}, is_recent=True)
-
-
-def current_generation() -> int | None:
-    """Return the generation of nftables, which each transaction increases; None if it is unknown."""
-    with suppress(OSError, LookupError):
-        return nft_generation()
-    return None
-
-
-def remember_tables(tables: Sequence[tuple[TableTool, NftTable | None]]) -> KnownTables | None:
-    """Return tables for a later run; None if another program has changed nftables since they were read."""
-    generation = current_generation()
-    if generation is None or not all(tool.is_untouched(generation) for tool, _table in tables):
-        return None
-    return KnownTables(generation, {tool.family: table for tool, table in tables})
-
-
 class TableTool:
     """One table. All methods raise ``NetfilterError``."""
 
     def __init__(self, nft: Nft, family: str, name: str, may_stay: Callable[[str], bool],
-                 known: KnownTables | None = None) -> None:
-        """``may_stay``: returns whether a chain may exist without rules although it is not in the desired state."""
+                 generation: int | None = None) -> None:
+        """``may_stay``: returns whether a chain may exist without rules although it is not in the desired state.
+
+        ``generation``: that of nftables when the caller read the table.
+        """
         self.family, self.name = family, name
-        self._nft, self._may_stay, self._known = nft, may_stay, known
+        self._nft, self._may_stay = nft, may_stay
         #: The generation when the table was read, without the transactions of this program.
-        self._base: int | None = None
+        self._base = generation
 
     @property
     def label(self) -> str:
@@ -72,11 +44,6 @@ class TableTool:
     def read(self) -> NftTable | None:
         """Return the table, None if it does not exist."""
         self._base = self._own_generation(current_generation())
-        known, self._known = self._known, None
-        if known is not None and self.family in known.tables and (
-                known.is_recent or known.generation == self._base):
-            self._base = known.generation
-            return known.tables[self.family]
         text = self._nft.list_table(NFT_FAMILIES[self.family], self.name)
         return None if text is None else parse_table(text)
 

@@ -9,22 +9,10 @@ import os
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_NETFILTER,
-    Netlink,
-    attributes,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-
-_NFT_GET_TABLE, _NFT_GET_CHAIN = 0xA01, 0xA04
-_NFTA_TABLE_NAME = 1
-_NFTA_CHAIN_TABLE, _NFTA_CHAIN_HOOK = 1, 4
-#: The families whose chains packets meet, by number.
-_NFT_FAMILIES = {IPV4: {1: "inet", 2: "ip"}, IPV6: {1: "inet", 10: "ip6"}}
-_NFGENMSG = bytes(4)
-
-#: The end of the warning that a run would not write beside another program.
-STOP_FIRST = "Stop it first, or set takeover: true."
+#: kube-proxy, and programs that contain it.
+PROXY_PROGRAMS = ("kube-proxy", "kubelite", "k3s-server", "k3s-agent")
+#: The commands that can be Felix. Since version 3.33, all of Calico is one program.
+FELIX_PROGRAMS = ("calico-node", "calico-felix", "calico component felix")
 
 
 class OtherProgram(NamedTuple):
@@ -58,55 +46,19 @@ def running_programs(names: Sequence[str]) -> list[OtherProgram]:
     return found
 
 
-def process_in_container(name: str) -> str | None:
+def process_in_container(programs: Sequence[OtherProgram]) -> str | None:
     """Return the process id of a program in a privileged container in this network namespace, None if there is none.
 
     Running a command of its container gives it no new privileges. Any pod in the network of the node can start a
     process with such a name, but only a privileged one has the capabilities of this process.
     """
     own = _capabilities("self")
-    for program in running_programs((name,)):
+    for program in programs:
         pid = program.pid
         if (_namespace(pid, "mnt") not in (None, _namespace("self", "mnt"))
                 and _namespace(pid, "user") == _namespace("self", "user") and _capabilities(pid) & own == own):
             return pid
     return None
-
-
-def interfaces() -> set[str]:
-    """Return the names of the interfaces in this network namespace."""
-    try:
-        with open("/proc/net/dev", encoding="utf-8") as table:
-            return {line.partition(":")[0].strip() for line in table if ":" in line}
-    except OSError:
-        return set()
-
-
-def nft_tables() -> list[str]:
-    """Return the names of the nftables tables in this network namespace; none if the kernel has no nftables."""
-    try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            messages = link.dump(_NFT_GET_TABLE, _NFGENMSG)
-    except OSError:
-        return []
-    return sorted({_text(dict(attributes(message, len(_NFGENMSG))).get(_NFTA_TABLE_NAME, b"")) for message in messages})
-
-
-def filtering_nft_tables(family: str) -> list[str]:
-    """Return the nftables tables in which packets of an address family meet rules, such as ``inet firewall``."""
-    try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            messages = link.dump(_NFT_GET_CHAIN, _NFGENMSG)
-    except OSError:
-        return []
-    families = _NFT_FAMILIES[family]
-    chains = ((message[0], dict(attributes(message, len(_NFGENMSG)))) for message in messages)
-    return sorted({f"{families[number]} {_text(chain[_NFTA_CHAIN_TABLE])}" for number, chain in chains
-                   if number in families and _NFTA_CHAIN_HOOK in chain})
-
-
-def _text(name: bytes) -> str:
-    return name.rstrip(b"\0").decode("utf-8", "replace")
 
 
 def _namespace(pid: str, kind: str) -> str | None:
@@ -126,15 +78,19 @@ def _capabilities(pid: str) -> int:
 
 
 def _program_name(pid: str, names: Sequence[str]) -> str | None:
-    """Return the name that matches the process's command name or the file name of its executable."""
+    """Return the name that matches the process's command name or the file name of its executable.
+
+    Further words of a name are subcommands.
+    """
     try:
         with open(f"/proc/{pid}/comm", encoding="utf-8", errors="replace") as file:
             command = file.read().strip()
         with open(f"/proc/{pid}/cmdline", encoding="utf-8", errors="replace") as file:
-            path = file.read().split("\0", 1)[0]
+            path, *arguments = file.read().split("\0")
     except OSError:
         return None
     for name in names:
-        if name in (command, os.path.basename(path)):
+        program, *subcommands = name.split()
+        if program in (command, os.path.basename(path)) and all(word in arguments for word in subcommands):
             return name
     return None

@@ -1,0 +1,33 @@
+---
+# Merges the results of several runs of verify.yml, such as the slices of a job, into one table, verify.json and
+# verify.html. Fails if a node differs, could not be checked, or is in no result. It connects to no node.
+#
+#   ansible-playbook -i inventory.yml metal.nodenet.merge_reports -e @stats-1.json -e @stats-2.json
+#
+# It uses what verify.yml has published with set_stats, which a workflow of AWX passes as extra variables. Variables:
+#
+#   nodenet_reports  a list with paths of verify.json files to merge, too
+#   nodenet_hosts    the hosts that must have a result (default all)
+#   nodenet_dir      directory for the report (default .nodenet, beside the inventory)
+- name: Merge the results of all slices
+  hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
+  gather_facts: false
+  vars_files:
+    - vars/fleet.yml
+  tasks:
+    - name: Stop if the inventory is empty
+      ansible.builtin.import_tasks: tasks/check_inventory.yml
+
+    - name: Merge the results
+      metal.nodenet.plan_report:
+        merge: "{{ query('ansible.builtin.vars', *fleet_slices) + fleet_files | map('realpath') | list }}"
+        hosts: "{{ ansible_play_hosts_all }}"
+        dest: "{{ fleet_dir }}"
+      vars:
+        fleet_slices: "{{ query('ansible.builtin.varnames', '^nodenet_verify_[0-9a-f]{12}$') }}"
+        fleet_files: "{{ [nodenet_reports | default([])] | flatten | map('expanduser') | list }}"
+      run_once: true
+      register: fleet_report
+
+    - name: Fail if a node differs or could not be checked
+      ansible.builtin.import_tasks: tasks/fail_audit.yml

@@ -1,0 +1,157 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Action plugin of ``node_audit``."""
+
+from __future__ import annotations
+
+import base64
+import json
+import os
+from typing import Any
+
+import ansible.constants as C
+from ansible.errors import AnsibleConnectionFailure, AnsibleError, AnsibleValueOmittedError
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible.module_utils.parsing.convert_bool import boolean
+from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import FAILED, Finding, verdict_of
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import read_file
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import (
+    AuditRequest,
+    audit_node,
+    pack,
+    public_result,
+    unpack,
+)
+from ansible_collections.metal.nodenet.plugins.modules.node_audit import DOCUMENTATION
+from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.busy import audit_with_changes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import KUBE_PROXY, RoleVariables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import no_garbage_collection
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
+from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options, rewrite_messages
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder, error_of
+
+display = Display()
+# Ansible imports this file once, and runs it for each host.
+_ARGUMENTS = documented_arguments(DOCUMENTATION)
+
+
+class ActionModule(ActionBase):
+    """Check the options, audit the node, and take the changes of the cluster into account."""
+
+    TRANSFERS_FILES = False
+    _requires_connection = True
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Run the task on one host and return the module's result."""
+        self._variables = task_vars or {}
+        folder, host = self._variable("nodenet_results_dir"), str(self._variables["inventory_hostname"])
+        recorder = Recorder(str(folder), host, "node_audit") if folder else None
+        try:
+            super().run(tmp, task_vars)
+            with no_garbage_collection():
+                result = self._audit(self.validate_argument_spec(argument_spec=_ARGUMENTS)[1], host)
+        except AnsibleConnectionFailure as error:
+            result = {"failed": True, "verdict": FAILED, "msg": f"{UNREACHABLE}: {error.message}", "unreachable": True}
+        except (AnsibleError, NetfilterError, ValueError) as error:
+            result = {"failed": True, "verdict": FAILED, "msg": str(error)}
+        finally:
+            self._remove_tmp_path(self._connection._shell.tmpdir)
+        if recorder:
+            recorder.write(result)
+            if boolean(self._variable("nodenet_results_only"), strict=False):
+                # The report shows the rest. Ansible keeps the results of all hosts in one process.
+                return {"changed": False, "skipped": result["verdict"] == FAILED, "verdict": result["verdict"]}
+        return result
+
+    def _audit(self, arguments: dict[str, Any], host: str) -> dict[str, Any]:
+        snapshot, given = arguments["snapshot"], arguments["modules"]
+        if arguments["tolerance"] < 0:
+            raise ValueError(f"tolerance: {arguments['tolerance']} is negative. Use a number of seconds")
+        roles = RoleVariables(self._variable, self._task.get_variable_manager().extra_vars)
+        options = self._options(arguments, roles, host)
+        by_default = given is None and self._variable("node_calico_nat") is None
+        request = AuditRequest({}, {}, [name for name in options if by_default and name != KUBE_PROXY])
+        results: dict[str, dict[str, Any]] = {}
+        sources = {}
+        for name, values in options.items():
+            try:
+                sources[name] = self._add_module(request, name, values)
+            except ValueError as error:
+                results[name] = public_result(name, {"failed": True, "msg": str(error), "warnings": []})
+        if arguments["saves"]:
+            results.update(audit_node(request)["modules"])
+        elif snapshot.get("changes") and not any(one["saves"] or one["remote_src"] for one in request.modules.values()):
+            results.update(audit_with_changes(request, self._ask, ChangeLog(snapshot["changes"]),
+                                              arguments["tolerance"]))
+        else:
+            results.update(self._ask(request)["modules"])
+        for name, source in sources.items():
+            if source and results[name].get("traffic"):
+                name_endpoints(results[name]["traffic"], source.pod_names)
+        if given is None:
+            results = {name: rewrite_messages(one, replacing_options(roles.names(name))) if one["findings"] else one
+                       for name, one in results.items()}
+        findings = dict.fromkeys(Finding.from_json(one) for result in results.values() for one in result["findings"])
+        return {"changed": False, "verdict": verdict_of(findings), "findings": [one.to_json() for one in findings],
+                "modules": json.loads(json.dumps(results))}
+
+    def _options(self, arguments: dict[str, Any], roles: RoleVariables, host: str) -> dict[str, dict[str, Any]]:
+        """Return the options of each module that is compared."""
+        snapshot, given = arguments["snapshot"], arguments["modules"]
+        if given is None:
+            given = {name: roles.options(name) for name in roles.modules(bool(snapshot.get("calico")))}
+        if not given:
+            raise ValueError("there is nothing to compare, because all modules are switched off")
+        options = {}
+        for name, values in given.items():
+            if name not in ARGUMENTS or not isinstance(values or {}, dict):
+                raise ValueError(f"modules: {short_repr(name)} is not one of {', '.join(ARGUMENTS)} with its options")
+            found = {"cluster": snapshot.get("path") or self._variable("node_cluster") or None, **(values or {})}
+            other_inputs = {one for group in ARGUMENTS[name].get("mutually_exclusive", ()) for one in group}
+            if not found["cluster"] or found.keys() & (other_inputs - {"cluster"}):
+                del found["cluster"]
+            if arguments["saves"]:
+                found["saves"] = os.path.join(os.path.realpath(arguments["saves"]), found.get("node_name") or host)
+            # Saved files do not contain the node's addresses.
+            if name != "calico_host_ips" or not found.get("saves") or found.get("addresses"):
+                options[name] = found
+        return options
+
+    def _add_module(self, request: AuditRequest, name: str, values: dict[str, Any]) -> ReducedFile | None:
+        """Add a module with its cluster file to the request, and return that file. Raises ``ValueError``."""
+        checked = ArgumentSpecValidator(**ARGUMENTS[name]).validate(values)
+        if checked.error_messages:
+            raise ValueError("; ".join(checked.error_messages))
+        params = json.loads(json.dumps(checked.validated_parameters, default=str))
+        paths, source = params["cluster"], None
+        if paths and not params["remote_src"]:
+            source = reduce_files(find_on_controller(self, "cluster", paths), C.DEFAULT_LOCAL_TMP, display.vv)
+            request.clusters[source.sha256] = base64.b64encode(read_file(source.path)).decode()
+        request.modules[name] = {**params, "cluster": ",".join(paths or ()) or None,
+                                 "cluster_sha256": source.sha256 if source else None}
+        return source
+
+    def _ask(self, request: AuditRequest) -> dict[str, Any]:
+        """Run the module on the node."""
+        result = self._execute_module(module_name="metal.nodenet.node_audit", module_args={"request": pack(request)},
+                                      task_vars=self._variables)
+        if result.get("failed"):
+            raise ValueError(error_of(result))
+        response: dict[str, Any] = unpack(result["response"])
+        return response
+
+    def _variable(self, name: str) -> Any:
+        try:
+            return self._templar.template(self._variables[name]) if name in self._variables else None
+        except AnsibleValueOmittedError:
+            return None

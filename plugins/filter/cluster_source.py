@@ -1,0 +1,37 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The filter ``metal.nodenet.cluster_source``."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.filter.read_plan import read_plan
+
+
+def cluster_source(given: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the options of ``cluster_snapshot`` that select the source; none if there is no source."""
+    source = {name: given[name] for name in ("file", "objects", "api") if given.get(name) is not None}
+    if "file" in source:
+        source["file"] = [os.path.realpath(os.path.expanduser(path)) for path in _paths(source["file"])]
+    source = source or dict(given.get("inventory") or {})
+    if source and given.get("plan"):
+        return {"file": [os.path.join(given["snapshots"], f"cluster-{read_plan(given['plan'])['sha256']}.json.gz")]}
+    return {**source, "select": given["select"]} if source and given.get("select") else source
+
+
+def _paths(value: Any) -> list[str]:
+    if not isinstance(value, str):
+        return list(value)
+    return [value] if os.path.exists(os.path.expanduser(value)) else value.split(",")
+
+
+class FilterModule:
+    """The class that Ansible loads."""
+
+    def filters(self) -> dict[str, Callable[..., Any]]:
+        """Return the filters by name."""
+        return {"cluster_source": cluster_source}

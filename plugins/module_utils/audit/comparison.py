@@ -1,0 +1,99 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Compares the rules of one module in a node state with objects of the cluster. Nothing is written."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS, describe
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
+    Detection,
+    EarlierRuns,
+    ModuleDefinition,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.detection import detect_options, result_of_run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+
+#: Returns the desired rules for the detected options.
+Build = Callable[[Detection, RunContext], Dataplane]
+
+
+class Comparison(NamedTuple):
+    """One module with its parameters."""
+
+    module: ModuleDefinition
+    params: dict[str, Any]
+    #: The objects of the cluster. None if the parameters have them, or name a file on the node.
+    objects: Sequence[Any] | None
+    #: The user has not asked for this module. It is compared because the cluster has Calico.
+    by_default: bool = False
+
+    def compare(self, node: NodeState, build: Build | None = None) -> dict[str, Any]:
+        """Return the module's result in check mode with all names, and its ``warnings``. An error is a result, too."""
+        warnings: list[str] = []
+        try:
+            result = self._compare(node, build or self._build, warnings)
+        except (NetfilterError, ValueError) as error:
+            result = {"changed": False, "failed": True, "msg": str(error)}
+        return {**result, "warnings": warnings}
+
+    def _build(self, found: Detection, context: RunContext) -> Dataplane:
+        return self.module.build(found.params, found.objects, context)
+
+    def _compare(self, node: NodeState, build: Build, warnings: list[str]) -> dict[str, Any]:
+        params = self.params
+        context = RunContext(RunOptions.from_params(params, check_mode=True), self.module.tables, node)
+        inherited, explicit = node.facts.get(earlier_runs_fact(self.module.name), ({}, ()))
+        if self.by_default and not inherited and not _expects_calico(context):
+            warnings.append(Notice("calico-not-found", "the cluster has Calico, but this node has neither Felix nor "
+                                   "its rules, so they are not compared. Set node_calico_nat: true to manage them, or "
+                                   "false to leave them out"))
+            return {"changed": False}
+        reason = ""
+        if self.module is KUBE_NAT_CHAINS:
+            params = {**params, "node_name": params["node_name"] or node.hostname()}
+            reason = "" if inherited or params["takeover"] else _replaced_proxy(context)
+        found = Detection(params, not_compared=reason) if reason else detect_options(
+            self.module, params, context, EarlierRuns(inherited, frozenset(explicit)), self.objects)
+        result = result_of_run(found, context, warnings.append,
+                               lambda: run(context, partial(build, found, context), warnings.append).result)
+        if self.by_default and result["changed"]:
+            warnings.append(Notice("calico-not-planned", "plan and apply leave Calico's rules out unless you set "
+                                                         "node_calico_nat: true"))
+        return result
+
+
+def earlier_runs_fact(module: str) -> str:
+    """Return the name of the fact of a node state that has the ``EarlierRuns`` of a module."""
+    return f"earlier runs of {module}"
+
+
+def _expects_calico(context: RunContext) -> bool:
+    """Return False for a node whose rules only the collection manages, without those of Calico."""
+    node, options = context.node, context.options
+    return bool(options.saves or other_agents(node) or (node.programs(PROXY_PROGRAMS) and not options.takeover)
+                or any(one.dump.has_chain(("cali-",)) for one in context.rules_to_remove()))
+
+
+def _replaced_proxy(context: RunContext) -> str:
+    """Return a reason not to compare if the node has another proxy, and neither kube-proxy nor its rules."""
+    node = context.node
+    others = other_proxies(node)
+    if not others or node.programs(PROXY_PROGRAMS) or TABLE in node.table_names() or any(
+            "\n-A KUBE-SVC-" in one.dump.text for one in context.rules_to_remove()):
+        return ""
+    return Notice("other-proxy", f"{describe(others)}, and there are no service rules of kube-proxy to compare")

@@ -1,0 +1,87 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The results of an audit as data. Verdicts, the table, the page and verify.json are made from them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+ERROR, DRIFT, UNKNOWN, INFO, WARNING = "error", "drift", "unknown", "info", "warning"
+OK, NOT_COMPARED, DIFFERS, FAILED = "ok", "not compared", "differs", "failed"
+#: The first of these severities that a node has decides its verdict.
+_VERDICTS = {ERROR: FAILED, DRIFT: DIFFERS, UNKNOWN: NOT_COMPARED}
+
+_REWRITE = "Restart the program that manages these rules, or run metal.nodenet.apply where the collection does"
+#: Severity and fix by code. Codes are public: never rename or remove one. docs/findings.md explains each.
+CODES = {
+    "error": (ERROR, "Remove the cause that the message names, and run the audit again"),
+    "unreachable": (ERROR, "Check the address of the node, SSH and the user"),
+    "no-result": (ERROR, "Audit this node. If it belongs to a slice, check why that job has no result"),
+    "unknown-node": (ERROR, "Set node_name to the name of this node in the cluster"),
+    "flushed": (DRIFT, _REWRITE),
+    "other-mode": (DRIFT, "Set kube_nat_mode to the mode of the node, or run metal.nodenet.apply to switch"),
+    "other-version": (DRIFT, "Remove kube_nat_layout, so that the version is detected"),
+    "other-option": (DRIFT, "Remove the variable, so that its value is detected, or correct kube-proxy's option"),
+    "other-node-name": (DRIFT, "Start kube-proxy with the name of the Node object as --hostname-override"),
+    "stale": (DRIFT, "Check that kube-proxy or the service nodenet-follow runs and reaches the API server"),
+    "stale-flows": (DRIFT, "Run metal.nodenet.apply, which deletes the flows"),
+    "missing": (DRIFT, _REWRITE),
+    "changed": (DRIFT, _REWRITE),
+    "left-over": (DRIFT, _REWRITE),
+    "not-delivered": (DRIFT, _REWRITE),
+    "not-masqueraded": (DRIFT, _REWRITE),
+    "not-compared": (UNKNOWN, "Do what the message says, or leave the node out with nodenet_hosts"),
+    "other-proxy": (UNKNOWN, "Check services with the tools of that proxy"),
+    "no-traffic-effect": (INFO, "Repair the rules when it is convenient"),
+    "not-judged": (INFO, "Allow the verb watch for the resources that the audit lists"),
+    "calico-not-planned": (INFO, "Set node_calico_nat"),
+    "calico-not-found": (WARNING, "Start Felix, or set node_calico_nat"),
+    "changes-unknown": (WARNING, "Check the connection to the API server, and run the audit again"),
+    "proxy-silent": (WARNING, "Check whether kube-proxy hangs"),
+    "warning": (WARNING, "Check the object, option or rule that the message names"),
+}
+#: Several modules report these in the same words.
+_ALL_MODULES = ("calico-not-planned", "calico-not-found", "changes-unknown")
+#: A finding names at most this many subjects.
+_MAX_SUBJECTS = 200
+
+
+class Finding(NamedTuple):
+    """One result of an audit."""
+
+    code: str
+    severity: str
+    #: The module whose rules it concerns; empty for the whole node.
+    module: str
+    #: Service ports, chains or sets; empty for all rules of the module.
+    subject: tuple[str, ...]
+    #: The number of subjects, including those that are not named.
+    total: int
+    #: What was found, for people.
+    evidence: str
+    fix: str
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the finding as results and verify.json have it."""
+        return {**self._asdict(), "subject": list(self.subject)}
+
+    @classmethod
+    def from_json(cls, found: Mapping[str, Any]) -> Finding:
+        """Convert a result of :meth:`to_json`. Raises ``KeyError``, ``TypeError`` and ``ValueError``."""
+        return cls(str(found["code"]), str(found["severity"]), str(found["module"]), tuple(map(str, found["subject"])),
+                   int(found["total"]), str(found["evidence"]), str(found["fix"]))
+
+
+def finding(code: str, module: str, evidence: str, subject: Sequence[str] = (), total: int = 0) -> Finding:
+    """Return a finding with the severity and the fix of its code."""
+    severity, fix = CODES[code]
+    module = "" if code in _ALL_MODULES else module
+    return Finding(code, severity, module, tuple(subject[:_MAX_SUBJECTS]), total or len(subject), str(evidence), fix)
+
+
+def verdict_of(findings: Iterable[Finding]) -> str:
+    """Return the verdict about a node."""
+    severities = {one.severity for one in findings}
+    return next((verdict for severity, verdict in _VERDICTS.items() if severity in severities), OK)

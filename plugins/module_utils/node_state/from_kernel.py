@@ -1,0 +1,101 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads the state of this network namespace."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
+    IptablesTools,
+    backends_to_read,
+    find_tools,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.container_tools import (
+    ContainerTools,
+    find_container_tools,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import current_generation
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import process_in_container
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+
+#: A program that usually runs in a container, with iptables tools that print its rules as it writes them.
+_PROXY = "kube-proxy"
+
+
+class KernelState(NodeState):
+    """The state of this node."""
+
+    is_live = True
+
+    def __init__(self, lock_timeout: int = 10, read_only: bool = False) -> None:
+        """``read_only``: nothing will be written, so the tools in kube-proxy's container may read the rules."""
+        super().__init__()
+        self._lock_timeout, self._read_only = lock_timeout, read_only
+        self._assumed: dict[str, list[str]] = {}
+
+    def assume_rules(self, tools: IptablesTools, backend: str, tables: Tables) -> None:
+        """Use the iptables rules that an earlier run has left, instead of reading the family."""
+        self._assumed.setdefault(tools.family, []).append(backend)
+        self._parts.update({("tools", tools.family): tools, ("dump", tools.family, backend): Dump.of_tables(tables)})
+
+    def assume_table(self, family: str, name: str, table: NftTable | None, generation: int) -> None:
+        """Use the table that an earlier run has left, unless nftables has changed since."""
+        self._parts["left", family, name] = generation, table
+
+    def table(self, family: str, name: str) -> NftTable | None:
+        """Return an nftables table; None if it does not exist."""
+        left: tuple[int, NftTable | None] | None = self._parts.get(("left", family, name))
+        return left[1] if left and left[0] == self.generation() else super().table(family, name)
+
+    def generation(self) -> int | None:
+        """Return the generation of nftables from before the first table was read; None if it is unknown."""
+        return self._once("generation", current_generation)
+
+    def sets(self, names: Iterable[str], needed: bool = True) -> dict[str, CurrentSet]:
+        """Return those of these ipsets that exist, with their references. Other sets are not read."""
+        wanted = tuple(names)
+        return self._once(("sets", wanted), lambda: Ipset().read(wanted, needed))
+
+    def _read_sets(self) -> Mapping[str, CurrentSet]:
+        return Ipset().read_all()
+
+    def _list_table(self, family: str, name: str) -> str | None:
+        self.generation()
+        return Nft().list_table(NFT_FAMILIES[family], name)
+
+    def _backends(self, tools: IptablesTools, requested: str) -> Sequence[str]:
+        return self._assumed.get(tools.family) or backends_to_read(tools, requested)
+
+    def _find_tools(self, family: str) -> IptablesTools:
+        """Return the tools of the node, or those in the container if the node's are missing or older."""
+        container = self._once("container", self._find_container)
+        try:
+            tools = find_tools(family, self._lock_timeout)
+        except BackendError:
+            if container is None:
+                raise
+            tools = IptablesTools(family, {}, container.backend)
+        known = tools.by_backend.get(container.backend) if container else None
+        if container is None or (known and known.version >= container.version):
+            return tools
+        tools.by_backend[container.backend] = container.tool(family)
+        note = (f"The rules were read with iptables-save {_text(container.version)} in the container of {_PROXY}, "
+                f"because this node has {_text(known.version) if known else 'none'}")
+        if note not in self.notes:
+            self.notes.append(note)
+        return tools
+
+    def _find_container(self) -> ContainerTools | None:
+        return find_container_tools(process_in_container(self.programs((_PROXY,)))) if self._read_only else None
+
+
+def _text(version: Sequence[int]) -> str:
+    return ".".join(map(str, version))

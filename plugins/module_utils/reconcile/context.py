@@ -1,0 +1,105 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What one run works with: the node state, and the parts of it that the run's options select."""
+
+from __future__ import annotations
+
+import threading
+from collections.abc import Sequence
+from contextlib import suppress
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
+    AUTO,
+    CurrentRules,
+    IptablesTools,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
+
+#: Table and name of a chain in which kube-proxy always has rules.
+_PROXY_CHAIN = ("nat", "KUBE-SERVICES")
+
+
+class RunContext:
+    """One run of one module. Methods raise ``NetfilterError`` if the node cannot be read."""
+
+    def __init__(self, options: RunOptions, tables: Sequence[str], node: NodeState | None = None) -> None:
+        """``tables``: the iptables tables of the module. ``node``: by default, the state that the options name."""
+        self.options, self.tables = options, tables
+        self.node = node or _node_state(options)
+        self.timer = PhaseTimer()
+        #: Warnings about the node and the plan.
+        self.warnings: list[str] = []
+        self._rules: list[CurrentRules] | None = None
+
+    def families(self, absent: bool = False) -> list[str]:
+        """Return the address families. Rules of a family that has been disabled can still be removed and gathered."""
+        return list(dict.fromkeys(
+            self.options.families or self.node.families(include_disabled=absent or self.options.state != "present")))
+
+    def tools(self) -> list[IptablesTools]:
+        """Return the iptables tools of each family. Only those of IPv6 may be missing."""
+        found = self._tools(self.families(), needed=True)
+        for family, by_backend, _default in found:
+            if self.options.backend not in (AUTO, *by_backend):
+                raise BackendError(f"{family}: this node does not have the iptables backend {self.options.backend}, "
+                                   f"only {', '.join(by_backend)}")
+        return found
+
+    def rules(self) -> list[CurrentRules]:
+        """Return the iptables rules of each family, in the backend that the run uses."""
+        if self._rules is None:
+            self._rules = [one for tools in self.tools() for one in self.node.rules(
+                tools.family, self.options.backend, self.tables, allow_both=self.options.state != "present")]
+        return self._rules
+
+    def rules_to_remove(self) -> list[CurrentRules]:
+        """Return the rules of both backends for a run in another dataplane. The node needs no iptables for that."""
+        return [one for tools in self._tools(self.families(absent=True), needed=False)
+                for one in self.node.rules(tools.family, AUTO, (), allow_both=True)]
+
+    def read_ahead(self, table: str = "") -> None:
+        """Start to read the iptables rules, or an nftables table, in the background. That takes long on a large node.
+
+        An error is raised when the part is used.
+        """
+        families = self.families()
+
+        def read() -> None:
+            with suppress(NetfilterError), self.timer.phase("read"):
+                for family in families:
+                    self.node.table(family, table) if table else self.node.dumps(family, self.options.backend)
+
+        if self.node.is_live:
+            # The thread must not add a key while the result is printed.
+            self.timer.timings.setdefault("read", 0.0)
+            threading.Thread(target=read).start()
+
+    def _tools(self, families: Sequence[str], needed: bool) -> list[IptablesTools]:
+        found = []
+        for family in families:
+            try:
+                found.append(self.node.tools(family))
+            except BackendError as error:
+                if not needed and error.missing and not (
+                        self.node.is_live and has_rules(NFT_FAMILIES[family], *_PROXY_CHAIN)):
+                    continue
+                if self.options.families or family == IPV4 or not error.missing:
+                    raise
+                # kube-proxy does the same: without ip6tables, it serves IPv4 only.
+                self.warnings.append(f"{error}. IPv6 is skipped on this node.")
+        return found
+
+
+def _node_state(options: RunOptions) -> NodeState:
+    if options.state == "rendered":
+        return NodeState()
+    return SavedState(options.saves) if options.saves else KernelState(options.lock_timeout, options.is_audit)

@@ -1,0 +1,59 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What each module provides for its run."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
+
+
+class EarlierRuns(NamedTuple):
+    """What earlier runs of a module have left on the node. A run inherits options from it, and from the rules."""
+
+    #: The parameters of the last-applied configuration, without those that are not inherited.
+    params: Mapping[str, Any] = {}
+    #: The options that are not inherited, neither from these parameters nor from the rules.
+    explicit: frozenset[str] = frozenset()
+
+
+class Detection(NamedTuple):
+    """A module's parameters, with values for options that the user did not set."""
+
+    params: dict[str, Any]
+    #: Value and source of each detected option. None if the run needs none.
+    options: Mapping[str, Mapping[str, Any]] | None = None
+    warnings: Sequence[str] = ()
+    #: Why there is nothing to compare on this node; empty if there is.
+    not_compared: str = ""
+    #: The objects in the cluster file, if they were read.
+    objects: Sequence[Any] | None = None
+    #: The module's table in nftables, if the run will need it. It is read while the cluster is read.
+    table: str = ""
+    #: The options that later runs must not inherit from this one, because a task or an object has set them. When
+    #: that setting is removed, its value must disappear, too.
+    explicit: Collection[str] = ()
+    #: The options that a running program has told. They are inherited, even if they were explicit earlier.
+    adopted: Collection[str] = ()
+
+
+class ModuleDefinition(NamedTuple):
+    """What a run of one module needs besides its parameters."""
+
+    name: str
+    #: The tables in which the module has chains.
+    tables: tuple[str, ...]
+    #: Return the states for the parameters. The second argument has the objects in the cluster file, if they were read.
+    build: Callable[[dict[str, Any], Sequence[Any] | None, RunContext], Dataplane]
+    #: Return the absent state of a family. It tells which chains and sets the module owns.
+    absent_state: Callable[[str], DesiredState]
+    #: Detect the options that the user did not set. The last argument has the objects, if the caller has read them.
+    detect: Callable[[dict[str, Any], RunContext, EarlierRuns, Sequence[Any] | None], Detection]
+    #: Return what the result depends on besides the parameters and the rules. None if results are not cached.
+    facts: Callable[[dict[str, Any], NodeState], object] | None = None

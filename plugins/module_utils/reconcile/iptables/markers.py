@@ -1,0 +1,28 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Selects the chains and rules whose absence shows that somebody flushed a table."""
+
+from __future__ import annotations
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredTable
+
+#: kube-proxy's markers. All chains of Felix are markers. Each chain costs one process, and on the legacy backend a copy
+#: of its table.
+_KUBE_PROXY_CHAINS = ("KUBE-SERVICES", "KUBE-POSTROUTING", "KUBE-PROXY-CANARY")
+
+#: Kinds of markers: a chain exists, a chain has any rule, a chain has one particular rule.
+EXISTS, HAS_RULES, HAS_RULE = "exists", "has rules", "has rule"
+
+
+def markers_of(table: DesiredTable) -> list[list[str]]:
+    """Return chain, kind, and a rule or ``""`` for each marker."""
+    markers = [[chain.name, HAS_RULES if chain.rules and not chain.exists_only else EXISTS, ""]
+               for chain in table.chains.values()
+               if chain.name in _KUBE_PROXY_CHAINS or not chain.name.startswith("KUBE-")]
+    markers += [[jump.parent, HAS_RULE, jump.rule] for jump in table.jumps]
+    for shared in table.shared_chains:
+        markers += [[shared.name, HAS_RULE, one.rule] for one in shared.rules]
+        if shared.rules:
+            markers += [[jump.parent, HAS_RULE, jump.rule] for jump in shared.jumps]
+    return markers

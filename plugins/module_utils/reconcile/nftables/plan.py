@@ -1,0 +1,152 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The plan of a run that changes one nftables table in each address family."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
+    current_generation,
+    nft_identity,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
+    EMPTY_TABLE,
+    NFT_FAMILIES,
+    NftTable,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import (
+    count_table_changes,
+    hash_tables,
+    owned_changes,
+    table_diff,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import summarize_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.apply import TableTool
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables import as_iptables
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables_changes import changed_part
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import RulesChange
+
+if TYPE_CHECKING:
+    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.dataplane import NftablesDataplane
+
+
+class TableState(NamedTuple):
+    """Current and desired state of the table in one address family. None: it does not exist."""
+
+    tool: TableTool
+    current: NftTable | None
+    desired: NftTable | None
+
+
+class NftablesPlan:
+    """Implements :class:`DataplanePlan`."""
+
+    name = "nftables"
+
+    def __init__(self, states: Sequence[TableState], dataplane: NftablesDataplane, context: RunContext) -> None:
+        self._dataplane = dataplane
+        self._node, self._options, self._timer = context.node, context.options, context.timer
+        self._states = states
+        with self._timer.phase("plan"):
+            self._plans = [(one.tool, one.tool.plan(one.current, one.desired)) for one in states]
+
+    def __bool__(self) -> bool:
+        return any(plan for _tool, plan in self._plans)
+
+    def summary(self) -> PlanSummary:
+        """Return what the plan changes."""
+        return PlanSummary(bool(self), (), count_table_changes(plan for _tool, plan in self._plans),
+                           hash_tables((tool.family, plan) for tool, plan in self._plans))
+
+    def stale_flows(self) -> list[FlowSelector]:
+        """Return the flows that are stale when the node has its desired state."""
+        return [selector for one in self._states
+                for selector in self._dataplane.stale_flows(one.tool.family, one.current, one.desired)]
+
+    def diff(self) -> list[dict[str, str]]:
+        """Return the changes as an Ansible diff."""
+        return [entry for tool, plan in self._plans for entry in table_diff(
+            plan, tool.label, self._dataplane.owner_of, self._options.diff_limit)]
+
+    def differences(self) -> dict[str, Any]:
+        """Return the changes by name, as in the module's result."""
+        kinds = summarize_kinds((change.owner, change.removed, change.added) for _tool, plan in self._plans
+                                for change in owned_changes(plan, self._dataplane.owner_of))
+        return self._dataplane.explain(kinds, {tool.family: plan for tool, plan in self._plans})
+
+    def service_of(self, rule: str) -> str:
+        """Return the service that a rule names; empty if it names none."""
+        return self._dataplane.owner_of(rule)
+
+    def rules_changes(self) -> Iterator[RulesChange]:
+        """Yield all rules of each family that changes, before and after the run. Those of iptables apply, too."""
+        for tool, plan in self._plans:
+            if plan:
+                rules = read_node_rules(self._node, tool.family, self._dataplane.node_addresses)
+                yield self._with_tables(RulesChange(rules, rules), *changed_part(plan, rules.local))
+
+    def rules_around(self, change: RulesChange) -> RulesChange:
+        """Return the rules before and after a run that also carries out this plan."""
+        for one in self._states:
+            if one.tool.family == change.before.family:
+                change = self._with_tables(change, one.current or EMPTY_TABLE, one.desired or EMPTY_TABLE)
+        return change
+
+    def _with_tables(self, change: RulesChange, before: NftTable, after: NftTable) -> RulesChange:
+        return RulesChange(change.before.with_tables({**change.before.tables, **as_iptables(before)}),
+                           change.after.with_tables({**change.after.tables, **as_iptables(after)}), (),
+                           self._dataplane.addresses(change.before.family, (before, after)))
+
+    def markers(self) -> dict[str, Any]:
+        """Return family, table and name of the base chains."""
+        return {"nftables": [[NFT_FAMILIES[one.tool.family], one.tool.name, name] for one in self._states if one.desired
+                             for name, chain in one.desired.chains.items()
+                             if any("hook" in line for line in chain.declaration)]}
+
+    def changed_services(self) -> list[str]:
+        """Return the service ports whose chains change."""
+        names = dict.fromkeys(self._dataplane.owner_of(one.name) for _tool, plan in self._plans for one in plan.chains)
+        return [name for name in names if name]
+
+    def identity(self) -> dict[str, Any] | None:
+        """Return the identity of the state of nftables, so that its tables need not be read."""
+        identity = nft_identity(self._generation())
+        return {"nftables": identity} if identity else None
+
+    def hand_over(self, node: KernelState) -> None:
+        """Tell the state of the next run which tables this one has left."""
+        generation = self._generation()
+        if generation is not None:
+            for one in self._states:
+                node.assume_table(one.tool.family, one.tool.name, one.desired, generation)
+
+    def _generation(self) -> int | None:
+        """Return the generation of nftables; None if another program has changed it since the tables were read."""
+        generation = current_generation()
+        return generation if all(one.tool.is_untouched(generation) for one in self._states) else None
+
+    def apply(self, summarize: Callable[[], dict[str, Any]], _warnings: list[str], undos: list[Undo]) -> dict[str, Any]:
+        """Write each table in one transaction and verify it. Return the result of ``summarize``."""
+        plans = [(tool, plan) for tool, plan in self._plans if plan]
+        with self._timer.phase("apply"):
+            for tool, plan in plans:
+                undos.append(Undo(tool.label, partial(tool.restore, plan.before)))
+                tool.write(plan)
+        if self._options.verify:
+            with self._timer.phase("verify"):
+                for tool, plan in plans:
+                    tool.verify(plan.after)
+        result = summarize()
+        for tool, plan in plans:
+            tool.delete_unused_chains(plan)
+        return result

@@ -1,0 +1,123 @@
+#!/usr/bin/python
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The module ``metal.nodenet.node_audit``."""
+
+from __future__ import annotations
+
+DOCUMENTATION = r"""
+module: node_audit
+short_description: Compare all rules of a node with the cluster
+version_added: 0.1.0
+author:
+  - the metal.nodenet authors (@metal-nodenet)
+description:
+  - Reads a node once, compares it with the rules that kube-proxy and Calico's Felix would write, and returns findings.
+  - It changes nothing and leaves no file on the node. The task does not fail if the node differs; see RV(verdict).
+  - The playbook C(metal.nodenet.verify) runs it on all nodes.
+extends_documentation_fragment:
+  - ansible.builtin.action_common_attributes
+options:
+  snapshot:
+    description:
+      - The result of M(metal.nodenet.cluster_snapshot). By default, the cluster file is that of the variable
+        C(node_cluster).
+      - If it was made with O(metal.nodenet.cluster_snapshot#module:record_changes), the rules of a service are right if
+        they match any state that it had from O(tolerance) seconds before the node was read until just after.
+    type: dict
+    default: {}
+  modules:
+    description:
+      - The modules whose rules are compared, each with its options. The keys are V(kube_nat_chains), V(calico_masq),
+        V(floating_ip), V(service_loop_block) and V(calico_host_ips).
+      - By default, modules and options come from the variables of the role C(metal.nodenet.node). Without the variable
+        C(node_calico_nat), Calico's rules are compared if O(snapshot) has Calico.
+    type: dict
+  saves:
+    description:
+      - A directory on the controller with the saved rules of nodes. They are compared, and the node is not accessed.
+    type: path
+  tolerance:
+    description:
+      - Seconds that a node may need to apply a change of the cluster.
+    type: int
+    default: 10
+  request:
+    description:
+      - Everything that the node needs for the comparison.
+      - The module's action plugin sets this option. Do not set it in a task.
+    type: str
+attributes:
+  check_mode:
+    support: full
+  diff_mode:
+    support: none
+  platform:
+    platforms: linux
+"""
+
+EXAMPLES = r"""
+- name: Read the cluster, and record how it changes
+  metal.nodenet.cluster_snapshot:
+    api: {}
+    dest: snapshots
+    record_changes: true
+  run_once: true
+  register: snapshot
+
+- name: Audit the rules of kube-proxy
+  metal.nodenet.node_audit:
+    snapshot: "{{ snapshot }}"
+    modules:
+      kube_nat_chains:
+        node_name: "{{ inventory_hostname }}"
+  register: audit
+  failed_when: audit.verdict != 'ok'
+"""
+
+RETURN = r"""
+verdict:
+  description: One of V(ok), V(differs), V(not compared) and V(failed).
+  returned: always
+  type: str
+findings:
+  description: What was found, with the keys C(code), C(severity), C(module), C(subject), C(total), C(evidence) and
+    C(fix).
+  returned: unless the variable C(nodenet_results_only) is true
+  type: list
+  elements: dict
+modules:
+  description: The result that each module has in check mode, by name.
+  returned: unless the variable C(nodenet_results_only) is true
+  type: dict
+"""
+
+import gc
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import (
+    AuditRequest,
+    audit_node,
+    pack,
+    unpack,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import exit_with
+
+
+def main() -> None:
+    """Run the module."""
+    module = AnsibleModule(argument_spec={
+        "snapshot": {"type": "dict", "default": {}},
+        "modules": {"type": "dict"},
+        "saves": {"type": "path"},
+        "tolerance": {"type": "int", "default": 10},
+        # It is too large for the node's log.
+        "request": {"type": "str", "no_log": True},
+    }, supports_check_mode=True)
+    gc.disable()
+    exit_with(module, lambda: {"response": pack(audit_node(AuditRequest(*unpack(module.params["request"]))))})
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,129 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Audits one node while the cluster changes.
+
+While nothing changes, the node compares its rules with the snapshot. Otherwise it returns its state, and the controller
+compares that with the states that the cluster had around the time of the read.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping
+from functools import lru_cache
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
+from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import (
+    STATE,
+    STATE_ON_DRIFT,
+    AuditRequest,
+    public_result,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import counted
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import KUBE_PROXY
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.window import Window
+
+#: Seconds by which a node can learn of a change earlier than the controller.
+_AHEAD = 1.0
+
+Ask = Callable[[AuditRequest], dict[str, Any]]
+Results = dict[str, dict[str, Any]]
+
+
+class _Reading(NamedTuple):
+    """One read of the node, compared on the controller."""
+
+    node: NodeState
+    window: Window
+    results: Results
+
+    @property
+    def differs(self) -> bool:
+        return any(one["changed"] for one in self.results.values())
+
+
+def audit_with_changes(request: AuditRequest, ask: Ask, log: ChangeLog, tolerance: float) -> Results:
+    """Return the results by module. ``ask`` runs the module on the node.
+
+    A node that differs is read again: if it may still have had a state from before the snapshot, and once if the
+    cluster is changing, because a read can fall between the updates of two tables.
+    """
+    comparisons = lru_cache(maxsize=None)(request.comparisons)
+    earlier: _Reading | None = None
+    while True:
+        log.refresh()
+        start = time.monotonic() - tolerance
+        response = ask(request._replace(wanted=STATE, clusters={}) if log.changes
+                       else request._replace(wanted=STATE_ON_DRIFT))
+        end = time.monotonic() + _AHEAD
+        if "state" not in response:
+            return dict(response["modules"])
+        node = CapturedState(response["state"])
+        log.refresh()
+        reading = _compare(comparisons(), node, log, start) if log.changes else None
+        if reading and not reading.differs:
+            return _public(reading.results)
+        known, problem = len(log.changes), log.wait_for(end)
+        if not log.changes and not problem:
+            if start >= log.start:
+                return dict(response["modules"])
+        else:
+            if reading is None or len(log.changes) > known:
+                reading = _compare(comparisons(), node, log, start)
+            if not reading.differs:
+                return _public(reading.results)
+            if problem:
+                return _public(reading.results, Notice(
+                    "changes-unknown", f"the differences may be changes of the cluster during the audit: {problem}"))
+            if earlier:
+                return _public({name: _without_unknown(one, earlier, reading) for name, one in comparisons().items()})
+            earlier = reading if start >= log.start else None
+        time.sleep(tolerance if earlier and earlier.window.incomplete
+                   else max(0, log.start + tolerance - time.monotonic()))
+
+
+def _compare(comparisons: Mapping[str, Comparison], node: NodeState, log: ChangeLog, start: float) -> _Reading:
+    logged = {name: one.objects or () for name, one in comparisons.items()
+              if one.params["cluster_sha256"] == log.sha256}
+    window = Window(next(iter(logged.values()), ()), log.changes, start)
+    return _Reading(node, window, {name: window.compare(one, node) if name in logged else one.compare(node)
+                                   for name, one in comparisons.items()})
+
+
+def _public(results: Results, *warnings: str) -> Results:
+    return {name: public_result(name, {**one, "warnings": [*one["warnings"], *warnings]})
+            for name, one in results.items()}
+
+
+def _without_unknown(comparison: Comparison, first: _Reading, second: _Reading) -> dict[str, Any]:
+    """Return the second result of a module without the differences that states between two lists can explain."""
+    module = comparison.module.name
+    before, result = first.results[module], second.results[module]
+    incomplete = second.window.incomplete
+    if not result["changed"] or not (incomplete if module == KUBE_PROXY else "" in incomplete):
+        return result
+    if "cause" in result["differences"] or len({
+            comparison.compare(one.node).get("plan_sha256") for one in (first, second)}) == 1:
+        # Rules that stay the same for so long do not follow the cluster.
+        return result
+    lasting = _names(before) & _names(result)
+    unknown = {name for name in lasting if module != KUBE_PROXY or name.partition(":")[0] in incomplete}
+    certain = lasting - unknown
+    kept = {"warnings": result["warnings"], "detected": result.get("detected"), "not_judged": sorted(unknown)}
+    if not certain:
+        return {"changed": False, **kept}
+    differences = {key: counted(certain.intersection(value["names"])) if isinstance(value, dict) else value
+                   for key, value in result["differences"].items()
+                   if not isinstance(value, dict) or certain.intersection(value["names"])}
+    # The effects on traffic include those of the other services.
+    return {**result, **kept, "differences": differences, "traffic": None}
+
+
+def _names(result: Mapping[str, Any]) -> set[str]:
+    return {name for kind in result.get("differences", {}).values() if isinstance(kind, dict) for name in kind["names"]}

@@ -1,0 +1,67 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Converts an audit to the content of verify.json, and merges the audits of several slices of a fleet."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import pack, unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, format_summary, in_order
+
+
+def audit_data(audit: Audit, about: Mapping[str, str]) -> dict[str, Any]:
+    """Return the content of verify.json. docs/findings.md describes it."""
+    return AUDIT_REPORT.stamp({
+        **about, "counts": audit.counts,
+        "nodes": {host: {"verdict": one.verdict, "kube_proxy": one.version} for host, one in audit.hosts.items()},
+        "findings": [{**one.to_json(), "nodes": hosts} for one, hosts in audit.findings.items()]})
+
+
+def slice_stats(audit: Audit, data: Mapping[str, Any]) -> dict[str, Any]:
+    """Return what ``set_stats`` publishes, under a key that no other slice has.
+
+    The next job gets it as an extra variable, in which Ansible would evaluate templates. So texts of nodes are packed.
+    """
+    key = hashlib.sha256(json.dumps(sorted(audit.hosts)).encode()).hexdigest()[:12]
+    small = {**data, "findings": [{**one, "subject": one["subject"][:10]} for one in data["findings"]]}
+    return {f"nodenet_verify_{key}": {"summary": format_summary(audit), "counts": audit.counts, "report": pack(small)}}
+
+
+def merge_audits(parts: Sequence[Any], hosts: Iterable[str]) -> tuple[Audit, dict[str, str]]:
+    """Return one audit, and facts about it. Raises ``StateError``.
+
+    ``parts``: paths of verify.json files, and values of :func:`slice_stats`. The newest result of a host counts.
+    ``hosts``: those that must have one.
+    """
+    missing = Verdict("", (finding("no-result", "", "missing: no partial result has this node"),))
+    merged = dict.fromkeys(hosts, missing)
+    reports = sorted((_read(part, index) for index, part in enumerate(parts)), key=lambda one: one[0])
+    for _created, _source, verdicts in reports:
+        merged.update(verdicts)
+    return Audit(merged), {"source": ", ".join(dict.fromkeys(one[1] for one in reports)),
+                           "snapshot": ", ".join(f"{len(one[2])} nodes at {one[0]}" for one in reports)}
+
+
+def _read(part: Any, index: int) -> tuple[str, str, dict[str, Verdict]]:
+    """Return time, source and hosts of a partial result."""
+    name = part if isinstance(part, str) else f"merge[{index}]"
+    try:
+        data = AUDIT_REPORT.read(json.loads(Path(part).expanduser().read_bytes()) if isinstance(part, str)
+                                 else unpack(part["report"]), name)
+        findings: dict[str, list[Finding]] = {host: [] for host in data["nodes"]}
+        for one in data["findings"]:
+            for host in one["nodes"]:
+                findings[host].append(Finding.from_json(one))
+        return str(data["created"]), str(data["source"]), {
+            host: Verdict(str(one["kube_proxy"]), in_order(findings[host])) for host, one in data["nodes"].items()}
+    except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
+        raise StateError(f"{name} is not a result of metal.nodenet.verify: {error!r}") from None
