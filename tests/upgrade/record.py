@@ -1,0 +1,122 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Records what a release stores on a node and on the controller.
+
+    cd tests && python -m upgrade.record COMMIT     writes upgrade/releases/COMMIT. Needs root
+
+The release applies two clusters, plans a third one, and applies that under a guard which stays armed.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from support.agent import Agent
+from support.fleet import TOP, Fleet, cluster
+from support.node import Node, node
+
+RELEASES = Path(__file__).parent / "releases"
+#: Stands for the directory of the recording in stored paths.
+FOLDER = "/FOLDER"
+VARIABLES = {"node_name": "node1", "node_calico_nat": True, "node_prerequisites": False, "node_persistence": False,
+             "node_remember": True, "kube_nat_layout": "1.36", "kube_nat_masquerade_all": True,
+             "calico_nat_masq_nat_port_range": "32768:65535", "nodenet_cluster_file": "cluster-3.json"}
+
+
+def objects(number):
+    """Return a cluster with objects and fields that only some releases read."""
+    found = cluster([f"10.244.1.{number}"], nodes=["node1"])
+    found["items"][0]["status"] = {"addresses": [], "nodeInfo": {"kubeletVersion": "v1.36.1"}}
+    calico = {"apiVersion": "projectcalico.org/v3", "metadata": {"name": "default"}}
+    found["items"] += [
+        {**calico, "kind": "BGPConfiguration", "spec": {"serviceClusterIPs": [{"cidr": "10.96.0.0/16"}]}},
+        {**calico, "kind": "FelixConfiguration", "spec": {"floatingIPs": "Enabled"}},
+        {**calico, "kind": "ClusterInformation", "spec": {"calicoVersion": "v3.33.0"}},
+        {"apiVersion": "networking.k8s.io/v1", "kind": "ServiceCIDR", "metadata": {"name": "kubernetes"},
+         "spec": {"cidrs": ["10.96.0.0/16"]}},
+        {"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"namespace": "kube-system", "name": "kube-proxy"},
+         "data": {"config.conf": "mode: iptables"}},
+        {"apiVersion": "v1", "kind": "Pod", "spec": {"nodeName": "node1"},
+         "metadata": {"namespace": "shop", "name": "mail",
+                      "annotations": {"cni.projectcalico.org/floatingIPs": '["203.0.113.200"]'}},
+         "status": {"phase": "Running", "podIPs": [{"ip": "10.244.1.20"}]}}]
+    return found
+
+
+def site(folder, one):
+    """Return the inventory of the node, with the three cluster files. The state directory is ``folder/state``."""
+    fleet = Fleet(folder, {"node1": one}, **VARIABLES)
+    inventory = folder / "inventory.yml"
+    inventory.write_text(inventory.read_text().replace("/state/node1", "/state"))
+    for number in (1, 2, 3):
+        fleet.write(f"cluster-{number}.json", objects(number))
+    return fleet
+
+
+def kernel_state(one: Node):
+    """Return the rules of both families and the sets, as lines."""
+    sets = re.sub(r" (bucketsize|initval) \w+", "", one.exec("ipset", "save")).splitlines()
+    return {"sets": sorted(sets, reverse=True), **{family: text.splitlines() for family, text in one.saves().items()}}
+
+
+def record(folder, run):
+    """Create ``state`` and ``.nodenet`` in a folder. Return the kernel's state after each apply.
+
+    ``run`` takes the fleet and a playbook, and runs it.
+    """
+    states = []
+    with node() as one:
+        fleet = site(folder, one)
+        try:
+            for number in (1, 2, 3):
+                guard = {"run_id": f"run-{number}", "state_dir": str(folder / "state")}
+                tasks = [{"metal.nodenet.commit_guard": {"state": "armed", "controller": "admin@control", **guard}},
+                         {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "modules"},
+                          "vars": {"node_guard": guard["run_id"], "node_cluster": f"cluster-{number}.json"}}]
+                if number < 3:
+                    tasks.append({"metal.nodenet.commit_guard": {"state": "confirmed", **guard}})
+                else:
+                    run(fleet, "metal.nodenet.plan")
+                run(fleet, str(fleet.write("play.yml", [{"hosts": "all", "gather_facts": False, "tasks": tasks}])))
+                states.append(kernel_state(one))
+        finally:
+            Agent(one, folder).kill_timer()
+    return states
+
+
+def stored_files(folder):
+    """Return the data files of a recording by their names in ``releases``."""
+    return {str(path.relative_to(folder)).replace(".nodenet", "controller"): path
+            for top in ("state", ".nodenet") for path in sorted((folder / top).rglob("*.json*"))}
+
+
+def copy(source, target, old, new):
+    """Copy a file, and replace a path in it."""
+    target.parent.mkdir(parents=True, exist_ok=True)
+    target.write_bytes(source.read_bytes().replace(str(old).encode(), str(new).encode()))
+
+
+def main(commit):
+    with tempfile.TemporaryDirectory() as temporary:
+        folder = Path(temporary)
+        collection = folder / "ansible_collections/metal/nodenet"
+        collection.mkdir(parents=True)
+        subprocess.run(["tar", "-x", "-C", collection], check=True,
+                       input=subprocess.check_output(["git", "-C", TOP, "archive", commit]))
+        environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": temporary}
+        states = record(folder, lambda _fleet, playbook: subprocess.run(
+            ["ansible-playbook", "-i", "inventory.yml", playbook], cwd=folder, env=environment, check=True))
+        for name, path in stored_files(folder).items():
+            copy(path, RELEASES / commit / name, folder, FOLDER)
+        (RELEASES / commit / "kernel.json").write_text(json.dumps(states, indent=1) + "\n")
+
+
+if __name__ == "__main__":
+    main(sys.argv[1])

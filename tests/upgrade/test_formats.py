@@ -1,0 +1,75 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A stored format does not change without a new version.
+
+``formats.json`` has the keys of each format by name and version. If this test fails, append a migration in
+``module_utils/stored/formats.py``, and add an entry for the new version. Never edit that of a released version.
+"""
+
+from __future__ import annotations
+
+import gzip
+import json
+import re
+from pathlib import Path
+
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
+from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
+from support.fleet import TOP
+from upgrade.record import record, stored_files
+
+FILES = {
+    "*/snapshot.json": formats.ROLLBACK_SNAPSHOT, "applied/*": formats.LAST_APPLIED, "pending/*": formats.LAST_APPLIED,
+    "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
+    "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
+    "pods.json": formats.POD_NAMES}
+#: Keys of mappings whose own keys are data.
+BY_NAME = {"families", "tables", "chains", "policies", "sets", "hosts", "modules", "names", "removed", "rules"}
+#: Keys of values that have a format of their own.
+NESTED = {"applied", "items"}
+
+
+def keys(value, path=""):
+    """Yield the paths of all values, with their types."""
+    name = path.rpartition(".")[2]
+    if isinstance(value, dict) and value and name not in NESTED:
+        for key, part in value.items():
+            yield from keys(part, f"{path}.{'*' if name in BY_NAME else key}")
+    elif isinstance(value, list) and value and name not in NESTED:
+        for part in value:
+            yield from keys(part, f"{path}[]")
+    else:
+        yield f"{path}: {type(value).__name__}"
+
+
+def current_formats(folder):
+    record(folder, lambda fleet, playbook: fleet.run(playbook).ok())
+    found = {one.name: set() for one in vars(formats).values() if isinstance(one, formats.Format)}
+    for path in stored_files(folder).values():
+        kind = next(one for pattern, one in FILES.items() if path.match(pattern))
+        content = json.loads(gzip.decompress(path.read_bytes()) if path.suffix == ".gz" else path.read_bytes())
+        assert content[kind.key] == kind.version, path
+        found[kind.name].update(keys(content, content.get("module", "")))
+        found[kind.name].update(f"marker: {one[4]}" for one in content.get("markers", {}).get("rules", ()))
+        found[kind.name].add(f"file: {path.parent.name}/{re.sub('[0-9a-f]{64}', 'SHA256', path.name)}")
+    # An agent cannot restore a configuration with a value that it does not know.
+    found[formats.LAST_APPLIED.name].update(f"{name}: {' '.join(spec['choices'])}" for name, spec in {
+        **proxy_arguments(), **calico_arguments()}.items() if "choices" in spec)
+    found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0] for one in keys(KEPT_FIELDS))
+    found[formats.RUNTIME_RECORD.name].update(FlowSelector._fields)
+    template = (TOP / "roles/follow/templates/configuration.json.j2").read_text()
+    assert f"'version': {formats.FOLLOW_OPTIONS.version}," in template
+    found[formats.FOLLOW_OPTIONS.name].update(re.findall(r"'(\w+)':", template))
+    return {f"{one.name} {one.version}": sorted(found[one.name])
+            for one in vars(formats).values() if isinstance(one, formats.Format)}
+
+
+def test_each_format_has_the_keys_of_its_version(tmp_path):
+    known = json.loads(Path(__file__).with_name("formats.json").read_text())
+    current = current_formats(tmp_path)
+    (tmp_path / "formats.json").write_text(json.dumps(current, indent=1) + "\n")
+    assert current == {name: known.get(name) for name in current}, f"{tmp_path}/formats.json has the current keys"

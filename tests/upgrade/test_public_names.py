@@ -1,0 +1,79 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The public names are those in ``public_names.txt``.
+
+A line of that file is never removed: a renamed thing keeps its old name as an alias. To add new names, run
+``cd tests && python -m upgrade.test_public_names``.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+from pathlib import Path
+
+from ansible_collections.metal.nodenet.plugins.module_utils.node.cli import _parser
+from support.fleet import TOP
+
+LIST = Path(__file__).with_name("public_names.txt")
+
+
+def options(prefix, entries):
+    for name, entry in (entries or {}).items():
+        for alias in (name, *entry.get("aliases", ())):
+            yield prefix + alias
+            yield from (f"{prefix}{alias} accepts {choice}" for choice in entry.get("choices") or ())
+            if entry.get("default") is not None:
+                yield f"{prefix}{alias} defaults to {json.dumps(entry['default'])}"
+        yield from (f"{prefix}{name} variable {one['name']}" for one in entry.get("vars", ()))
+        yield from options(f"{prefix}{name}.", entry.get("suboptions") or entry.get("options") or entry.get("contains"))
+
+
+def plugins_and_roles():
+    dump = json.loads(subprocess.check_output(["ansible-doc", "--metadata-dump", "metal.nodenet"]))["all"]
+    for kind, plugins in dump.items():
+        for full_name, plugin in plugins.items():
+            if full_name.startswith("metal.nodenet."):
+                name = f"{kind} {full_name.removeprefix('metal.nodenet.')}"
+                yield name
+                yield from options(f"{name} ", plugin.get("doc", {}).get("options"))
+                yield from options(f"{name} returns ", plugin.get("return"))
+                for entry, spec in plugin.get("entry_points", {}).items():
+                    yield f"{name}/{entry}"
+                    yield from options(f"{name}/{entry} ", spec.get("options"))
+
+
+def playbooks():
+    """Yield the playbooks, and the variables that their comments describe and their tasks use."""
+    files = [path for pattern in ("*.yml", "tasks/*", "vars/*") for path in (TOP / "playbooks").glob(pattern)]
+    yield from (f"playbook {path.stem}" for path in files if path.parent.name == "playbooks")
+    lines = [line for path in files for line in path.read_text().splitlines()]
+    described, used = ({name for line in lines if line.lstrip().startswith("#") == comment
+                        for name in re.findall(r"\bnodenet_\w+", line)} for comment in (True, False))
+    yield from (f"playbook variable {name}" for name in described & used)
+
+
+def commands(prefix, parser):
+    yield prefix
+    for action in parser._actions:
+        if isinstance(action.choices, dict):
+            for name, command in action.choices.items():
+                yield from commands(f"{prefix} {name}", command)
+        elif action.dest != "help":
+            yield from (f"{prefix} {word}" for word in action.option_strings or [action.dest.upper()])
+
+
+def public_names():
+    return {*plugins_and_roles(), *playbooks(), *commands("agent", _parser())}
+
+
+def test_no_name_is_lost_and_each_new_one_is_listed():
+    listed, current = set(LIST.read_text().splitlines()), public_names()
+    assert sorted(listed - current) == [], "users rely on these"
+    assert sorted(current - listed) == [], "add these to the list, as the docstring says"
+
+
+if __name__ == "__main__":
+    LIST.write_text("".join(f"{name}\n" for name in sorted(public_names().union(LIST.read_text().splitlines()))))

@@ -1,0 +1,208 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a release has stored opens whole, and what a newer one has stored is left alone."""
+
+from __future__ import annotations
+
+import json
+import shutil
+import sys
+import time
+import zipfile
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.filter.read_plan import read_plan
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
+from ansible_collections.metal.nodenet.plugins.modules import floating_ip
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import SnapshotFolder
+from support.agent import Agent
+from support.node import node
+from upgrade.record import FOLDER, RELEASES, copy, kernel_state, objects, site
+
+FIRST = pytest.mark.parametrize("old", ["e3e5924"], indirect=True)
+
+
+class OldNode:
+    """A node as a release has left it, with the guard of run-3 armed."""
+
+    def __init__(self, release, folder, one):
+        self.node, self.agent, self.fleet = one, Agent(one, folder), site(folder, one)
+        for path in (RELEASES / release).glob("*/**/*.json*"):
+            name = str(path.relative_to(RELEASES / release)).replace("controller", ".nodenet")
+            copy(path, folder / name, FOLDER, folder)
+        self.edit("state/guard/armed.json", deadline=time.time() + 3600)
+        self.states = json.loads((RELEASES / release / "kernel.json").read_text())
+        one.exec("ipset", "restore", text="\n".join(self.states[2]["sets"]) + "\n")
+        for family in ("ipv4", "ipv6"):
+            one.load(family, "\n".join(self.states[2][family]) + "\n")
+
+    def edit(self, name, **values):
+        self.fleet.write(name, {**self.fleet.read(name), **values})
+
+    def guard(self, *arguments):
+        result = self.agent.guard(*arguments)
+        assert not result.get("failed"), result["msg"]
+
+    def reboot(self):
+        self.node.close()
+        self.node.open()
+
+    def check_has(self, number):
+        assert kernel_state(self.node) == self.states[number - 1]
+
+    def module(self, content, **arguments):
+        return self.node.module(cluster=str(self.fleet.write("input.json", content)), remote_src=True,
+                                node_name="node1", **{**self.agent.options, **arguments})
+
+    def install_old_agent(self):
+        """Install an archive that names no formats, like the agents of version 1."""
+        path = self.agent.folder / "agent/nodenet.pyz"
+        path.parent.mkdir()
+        with zipfile.ZipFile(path, "w") as archive:
+            archive.writestr("__main__.py", "raise SystemExit(1)")
+        return path
+
+
+@pytest.fixture(params=sorted(path.name for path in RELEASES.iterdir()))
+def old(request, tmp_path):
+    with node() as one:
+        found = OldNode(request.param, tmp_path, one)
+        yield found
+        found.agent.kill_timer()
+
+
+def test_the_armed_run_and_the_one_before_it_are_rolled_back(old):
+    assert len(old.agent.status()["applied"]) == 5
+    old.guard("rolled_back", "run-3")
+    old.check_has(2)
+    old.guard("rolled_back")
+    old.check_has(1)
+    old.reboot()
+    old.agent.ok("restore")
+    old.check_has(1)
+
+
+def test_a_reboot_under_the_guard_restores_the_confirmed_state(old):
+    old.reboot()
+    old.agent.ok("restore")
+    old.check_has(2)
+
+
+def test_the_armed_run_is_confirmed_and_healed(old):
+    old.guard("confirmed", "run-3")
+    assert old.agent.ok("heal") == ""
+    # Only a marker of a single rule shows this.
+    old.node.iptables("-t", "nat", "-F", "PREROUTING")
+    assert "missing: rule" in old.agent.ok("heal")
+    old.check_has(3)
+
+
+@FIRST
+def test_an_interrupted_rollback_is_finished(old):
+    old.guard("rolled_back", "run-3")
+    old.fleet.write("state/guard/returning.json", {"since": 1})
+    assert old.agent.status()["unfinished"] == ["rollback"]
+    old.agent.ok("heal")
+    old.check_has(1)
+    assert old.agent.status()["unfinished"] == []
+
+
+@FIRST
+def test_roll_back_waits_for_the_deadline(old):
+    old.edit("state/guard/armed.json", deadline=time.time() + 2)
+    assert "not confirmed until" in old.agent.ok("roll-back", "--run", "run-3", "--wait")
+    old.check_has(2)
+
+
+@FIRST
+def test_a_guard_that_knows_no_nftables_does_not_allow_that_mode(old):
+    assert "cannot roll back mode nftables" in old.module(objects(3), guard="run-3", mode="nftables")["msg"]
+    old.check_has(3)
+
+
+def test_a_plan_accepts_only_its_input(old):
+    folder = old.fleet.folder
+    for number in (2, 3):
+        (folder / "now.json.gz").write_bytes(compress_items(reduce_objects(objects(number)["items"])))
+        plan = read_plan(str(folder / ".nodenet/plan.json"), "node1", str(folder / "now.json.gz"))
+        assert plan["same_input"] == (number == 3)
+    assert SnapshotFolder(str(folder / ".nodenet/snapshots")).last_services() == {"default/web0"}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("planned_input", [False, True])
+def test_a_plan_is_applied(old, planned_input):
+    old.guard("rolled_back", "run-3")
+    old.fleet.playbook("apply", nodenet_plan=".nodenet/plan.json", nodenet_planned_input=planned_input).ok()
+    old.check_has(3)
+
+
+@FIRST
+@pytest.mark.parametrize("task", [
+    {"metal.nodenet.commit_guard": {"state": "rolled_back"}},
+    {"metal.nodenet.kube_nat_chains": {"cluster": "cluster-1.json", "masquerade_all": True, "remember": True}}])
+def test_the_agent_is_upgraded_before_a_new_format_is_stored(old, task):
+    old.guard("rolled_back", "run-3")
+    installed = old.install_old_agent()
+    files = old.agent.files()
+    assert old.module(objects(1), check=True)["changed"]
+    assert "cannot read the files of this release" in old.module(objects(1))["msg"]
+    assert old.agent.files() == files
+    old.check_has(2)
+
+    task = {**task, "args": {"state_dir": str(old.agent.folder)}}
+    old.fleet.run(str(old.fleet.write("play.yml", [{"hosts": "all", "gather_facts": False, "tasks": [task]}]))).ok()
+    old.reboot()
+    old.node.exec(sys.executable, "-I", "-S", str(installed), "--state-dir", str(old.agent.folder), "restore")
+    old.check_has(1)
+
+
+@FIRST
+def test_an_option_that_the_first_release_was_given_is_not_inherited(old):
+    old.guard("confirmed", "run-3")
+    assert old.module(objects(3))["detected"]["masquerade_all"]["value"] is False
+
+
+@pytest.mark.parametrize(("old", "remember", "kept"), [
+    ("e3e5924", True, True), ("e3e5924", False, True), ("947f4d8", True, False)], indirect=["old"])
+def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept):
+    old.guard("confirmed", "run-3")
+    if not remember:
+        shutil.rmtree(old.agent.folder)
+    content = {"kind": "List", "items": [one for one in objects(3)["items"] if one["kind"] != "FelixConfiguration"]}
+    for _run in range(2):
+        warnings = str(old.module(content, module=floating_ip, remember=remember)["warnings"])
+        assert ("203.0.113.200" in old.node.save("ipv4")) == kept
+        assert ("keeps its floating IPs" if kept else "shop/mail") in warnings
+    old.module(content, module=floating_ip, remember=remember, enabled=False)
+    assert "203.0.113.200" not in old.node.save("ipv4")
+
+
+@FIRST
+@pytest.mark.parametrize("name", ["applied/kube_nat_chains", "pending/kube_nat_chains", "guard/armed", "guard/last",
+                                  "guard/snapshot", "guard/written", "previous/snapshot"])
+def test_files_of_a_newer_release_on_a_node_are_left_alone(old, name):
+    old.edit(f"state/{name}.json", version=99)
+    files = old.agent.files()
+    messages = [one["msg"] for one in (
+        old.agent.guard("confirmed", "run-3"), old.agent.guard("rolled_back"), old.agent.guard("armed", "run-4"),
+        old.agent.install(), old.agent.install(state="absent"), old.module(objects(1), guard="run-3"))]
+    for message in [*messages, old.agent.run("restore").stderr, old.agent.run("roll-back", "--run", "run-3").stderr]:
+        assert f"{name}.json: a newer release" in message
+    assert old.agent.files() == files
+    old.check_has(3)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("old", ["947f4d8"], indirect=True)
+@pytest.mark.parametrize(("name", "key", "playbook"), [
+    (".nodenet/plan.json", "plan_format", "apply"), (".nodenet/plan.json", "plan_format", "plan"),
+    (".nodenet/snapshots/last.json", "version", "plan"), (".nodenet/snapshots/pods.json", "version", "plan"),
+    ("cluster-3.json", "nodenet_format", "plan")])
+def test_files_of_a_newer_release_on_the_controller_are_left_alone(old, name, key, playbook):
+    old.edit(name, **{key: 99})
+    content = old.fleet.read(name)
+    old.fleet.playbook(playbook, nodenet_plan=".nodenet/plan.json").failed(f"{name}: a newer release")
+    assert old.fleet.read(name) == content

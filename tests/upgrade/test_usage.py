@@ -1,0 +1,79 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Tasks and variables that were written for a release keep their effect."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+from support.agent import Agent
+from support.builders import endpoint_slice, service
+from support.fleet import Fleet, cluster
+from support.node import node
+from support.playbooks import run_plays
+
+SERVICES = {"services": [service(type="NodePort")], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
+
+
+@pytest.fixture
+def one():
+    with node() as found:
+        found.add_interface("eth0", ["192.0.2.11/24"])
+        yield found
+
+
+@pytest.fixture
+def fleet(one, tmp_path):
+    found = Fleet(tmp_path, {"node1": one}, node_name="node1", node_prerequisites=False, node_persistence=False)
+    found.write("east,west.json", cluster(["10.244.1.5"]))
+    return found
+
+
+@pytest.mark.parametrize("remember", [False, True])
+@pytest.mark.parametrize(("mode", "option"), [
+    ("iptables", {"masquerade_all": True}), ("iptables", {"masquerade_bit": 20}), ("iptables", {"layout": "1.26"}),
+    ("iptables", {"detect_local": {"cidrs": ["10.244.0.0/16"]}}), ("iptables", {"localhost_nodeports": False}),
+    ("iptables", {"nodeport_addresses": ["192.0.2.0/24"]}), ("nftables", {"masquerade_all": True})])
+def test_an_option_that_is_no_longer_set_has_its_default(one, tmp_path, mode, option, remember):
+    task = {**SERVICES, "mode": mode, "state_dir": str(tmp_path / "state"), "remember": remember}
+    (name,) = option
+    default = one.module(check=True, **task)["detected"][name]
+    assert one.module(**task, **option)["changed"]
+    if remember:
+        one.close()
+        one.open()
+        Agent(one, tmp_path).ok("restore")
+    assert one.four_ways(**task)["detected"][name] == default
+
+
+def test_a_rollback_does_not_make_an_option_inherited(one, tmp_path):
+    agent = Agent(one, tmp_path)
+    task = {**SERVICES, "state_dir": str(agent.folder)}
+    one.module(**task, masquerade_all=True)
+    agent.armed()
+    assert one.module(**task, guard="run-1")["changed"]
+    assert agent.guard("rolled_back")["restored"]
+    assert one.module(**task)["changed"]
+
+
+def test_a_path_with_a_comma_is_one_file(fleet, one):
+    assert "1 to change" in fleet.playbook("plan", nodenet_cluster_file="east,west.json").ok().flat
+    assert one.module(cluster=str(fleet.folder / "east,west.json"), remote_src=True)["changed"]
+
+
+def test_two_modules_have_a_dataplane_variable_of_their_own(fleet, one):
+    fleet.role("calico_nat", calico_nat_cluster="east,west.json", calico_nat_state_dir=str(fleet.state_dir("node1")),
+               calico_nat_dataplane="iptables", calico_nat_masq_dataplane="bpf", calico_nat_floating_ip_dataplane="bpf",
+               calico_nat_service_loop_block=False, calico_nat_host_ips=False).ok()
+    assert "-m mark" in one.iptables("-t", "nat", "-S", "cali-nat-outgoing")
+    assert ":cali-fip-snat" in one.save("ipv4") and ":cali-fip-dnat" not in one.save("ipv4")
+
+
+def test_details_name_the_chains_in_a_plan(one, tmp_path):
+    tasks = [{"metal.nodenet.service_loop_block": {"cidrs": ["10.96.0.0/16"]}},
+             {"metal.nodenet.plan_report": {"results_dir": "results", "hosts": ["node1"], "details": True}}]
+    run = run_plays(tmp_path, [{"hosts": "all", "tasks": tasks}], {"node1": one}, "--check",
+                    nodenet_results_dir="results").ok()
+    assert re.search(r"ipv4 filter: .*cali-cidr-block", run.stdout)
