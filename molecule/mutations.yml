@@ -256,3 +256,8 @@
   file: plugins/module_utils/kube_proxy/objects/cluster.py
   old: 'if one.ready and one.node_name == node_name != ""'
   new: "if one.ready"
+- what: Source ranges of load balancers have no effect in nftables mode
+  scenario: kube_nftables
+  file: plugins/module_utils/kube_proxy/nftables/service_rules.py
+  old: "{address_set(ranges)} drop"
+  new: "{address_set(ranges)} return"

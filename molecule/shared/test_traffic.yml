@@ -5,7 +5,8 @@
   hosts: containers
   vars_files:
     # The first existing file is used.
-    - - "{{ lookup('ansible.builtin.env', 'MOLECULE_SCENARIO_DIRECTORY') }}/vars/checks.yml"
+    - - "{{ checks_file | default('none') }}"
+      - "{{ lookup('ansible.builtin.env', 'MOLECULE_SCENARIO_DIRECTORY') }}/vars/checks.yml"
       - vars/checks.yml
   tasks:
     - name: Test traffic

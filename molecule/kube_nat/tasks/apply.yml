@@ -6,7 +6,8 @@
     detect_local:
       mode: cluster_cidr
       cidrs: [10.244.0.0/16, "fd00:10:244::/48"]
-    nodeport_addresses: "{{ nodeport_addresses | default(omit) }}"
+    nodeport_addresses: "{{ nodeport_addresses | default(all_nodeport_addresses) | default(omit) }}"
+    mode: "{{ proxy_mode | default(omit) }}"
     backend: "{{ netfilter_backend }}"
   register: applied
 
