@@ -14,12 +14,11 @@ from contextlib import contextmanager
 from http.client import HTTPConnection, HTTPException, HTTPSConnection
 from pathlib import Path
 
-from live.build import build
+from live.binaries import binary
 from support.cluster_api import HOST, PATHS, PORT, TOKEN, Key, Object, create_certificates
 from support.node import Node, enter_namespace
 from support.programs import process
 
-VERSION = "1.37.3"
 _ETCD_PORT = 2379
 _START_SECONDS = 120
 #: What kube-proxy reads.
@@ -109,7 +108,7 @@ def _path(item: Object) -> str:
 def etcd(one: Node, folder: Path) -> Iterator[None]:
     """Run etcd on a node."""
     client, peer = f"http://{HOST}:{_ETCD_PORT}", f"http://{HOST}:{_ETCD_PORT + 1}"
-    command = [build("etcd", VERSION), "--data-dir", folder / "etcd", "--unsafe-no-fsync", "--log-level", "error",
+    command = [binary("etcd"), "--data-dir", folder / "etcd", "--unsafe-no-fsync", "--log-level", "error",
                "--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
                "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}"]
     with open(folder / "etcd.log", "a", encoding="utf-8") as log, process(one, list(map(str, command)), stderr=log):
@@ -125,7 +124,7 @@ def kube_apiserver(one: Node, folder: Path, *options: str) -> Iterator[ClusterAd
     create_certificates(folder)
     (folder / "tokens.csv").write_text(f"{TOKEN},admin,admin,system:masters\n")
     command = [
-        build("kube-apiserver", VERSION), f"--etcd-servers=http://{HOST}:{_ETCD_PORT}", f"--bind-address={HOST}",
+        binary("kube-apiserver"), f"--etcd-servers=http://{HOST}:{_ETCD_PORT}", f"--bind-address={HOST}",
         f"--secure-port={PORT}", "--advertise-address=192.0.2.11", "--endpoint-reconciler-type=none",
         "--authorization-mode=RBAC", f"--token-auth-file={folder}/tokens.csv", f"--client-ca-file={folder}/ca.crt",
         f"--tls-cert-file={folder}/server.crt", f"--tls-private-key-file={folder}/server.key",

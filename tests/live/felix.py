@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from live.build import FELIX, build
+from live.binaries import FELIX, binary
 from support.node import Node
 from support.programs import process
 
@@ -37,7 +37,7 @@ def felix(one: Node, version: str, folder: Path, node_name: str) -> Iterator[Non
     log = folder / "felix.log"
     with (
         open(log, "a", encoding="utf-8") as output,
-        process(one, [str(build(FELIX, version))], stdout=output, stderr=output,
+        process(one, [str(binary(FELIX, version))], stdout=output, stderr=output,
                 env={**os.environ, **environment}) as program,
     ):
         end = time.monotonic() + _SECONDS

@@ -15,8 +15,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from live.build import build
+from live.binaries import KUBERNETES, binary
 from support.node import Node
 from support.programs import process
 
@@ -40,7 +39,7 @@ class Proxy(NamedTuple):
         return ".".join(self.version.split(".")[:2])
 
 
-_IPTABLES = [Proxy(version) for version in os.environ.get("NODENET_LIVE_VERSIONS", "1.37").split()]
+_IPTABLES = [Proxy(version) for version in (os.environ.get("NODENET_LIVE_VERSIONS") or KUBERNETES).split()]
 #: Each version in each of its modes.
 PROXIES = [*_IPTABLES, *(one._replace(mode=NFTABLES) for one in _IPTABLES if PROXY_VERSIONS[one.layout].nftables_mode)]
 #: The same, and with the other backend.
@@ -62,8 +61,8 @@ def kube_proxy(one: Node, proxy: Proxy, folder: Path, node_name: str, **configur
         "conntrack": {"maxPerCore": 0, "min": 0},
         "iptables": {"minSyncPeriod": "0.1s"}, "nftables": {"minSyncPeriod": "0.1s"},
         **configuration}))
-    command = [str(build("kube-proxy", proxy.version)), f"--config={folder / 'config.json'}"]
-    environment = {**os.environ, "PATH": f"{_tools(one, folder)}:{os.environ['PATH']}"}
+    command = [str(binary("kube-proxy", proxy.version)), f"--config={folder / 'config.json'}"]
+    environment = {**os.environ, "PATH": f"{backend_tools(one.backend, folder)}:{os.environ['PATH']}"}
     with open(folder / "log", "a", encoding="utf-8") as log, process(one, command, stderr=log, env=environment):
         end = time.monotonic() + _SECONDS
         while one.status("bash", "-c", _HAS_SYNCED):
@@ -72,12 +71,12 @@ def kube_proxy(one: Node, proxy: Proxy, folder: Path, node_name: str, **configur
         yield
 
 
-def _tools(one: Node, folder: Path) -> Path:
-    """Return a directory in which ``iptables`` and its relatives are those of the node's backend."""
-    tools = folder / "tools"
+def backend_tools(backend: str, folder: Path) -> Path:
+    """Return a directory in ``folder`` in which ``iptables`` and its relatives are those of a backend."""
+    tools = folder / f"tools-{backend}"
     tools.mkdir(exist_ok=True)
-    for name in (one.tool(family, what) for family in FAMILIES for what in ("", "-save", "-restore")):
-        link = tools / name.replace(f"-{one.backend}", "")
+    for name in (f"{tool}-{backend}{what}" for tool in ("iptables", "ip6tables") for what in ("", "-save", "-restore")):
+        link = tools / name.replace(f"-{backend}", "")
         if not link.exists():
             link.symlink_to(shutil.which(name) or name)
     return tools

@@ -18,7 +18,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
-from live.build import CALICO_COMMITS
+from live.binaries import FELIX, given_binaries
 from live.calico_changes import calico_node, calico_object, random_calico_change
 from live.changes import NODE
 from live.felix import felix
@@ -28,6 +28,10 @@ from support.node import Node, node
 
 _CHANGES = 50
 _SECONDS = 60
+_VERSIONS = list(given_binaries(FELIX))
+
+pytestmark = pytest.mark.skipif(
+    not _VERSIONS, reason=f"no Felix binary: set NODENET_BINARIES to a directory with VERSION/{FELIX}")
 
 
 class Cluster(NamedTuple):
@@ -56,7 +60,7 @@ class Cluster(NamedTuple):
         return found
 
 
-@pytest.fixture(params=[(version, backend) for version in CALICO_COMMITS for backend in ("nft", "legacy")],
+@pytest.fixture(params=[(version, backend) for version in _VERSIONS or ["none"] for backend in ("nft", "legacy")],
                 ids="-".join)
 def cluster(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Cluster]:
     """A cluster whose node has one interface and no rules."""
@@ -87,7 +91,9 @@ def test_take_over_and_give_back(cluster: Cluster) -> None:
     for _change in range(_CHANGES):
         random_calico_change(pick, cluster.api, cluster.node)
     # An address is used only after duplicate address detection, which must not end after Felix has.
-    while "tentative" in cluster.node.ip("address"):
+    end = time.monotonic() + _SECONDS
+    while "tentative" in (addresses := cluster.node.ip("address")):
+        assert time.monotonic() < end, addresses
         time.sleep(0.1)
     with cluster.felix():
         assert cluster.audit() == {}
