@@ -11,8 +11,7 @@ RELEASE ?= bookworm
 BACKEND ?= nft
 EXAMPLES ?= 5000
 BENCH ?=
-PROXY ?= 1.31.4 1.34.4 1.37.3
-CALICO ?=
+PROXY ?= 1.31.4 1.34.3
 # A relative VENV is relative to the checkout.
 override VENV := $(if $(filter /%,$(VENV)),$(VENV),$(TOP)/$(VENV))
 
@@ -33,7 +32,7 @@ export PYTHONWARNINGS := ignore:DSA is deprecated
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all lint molecule matrix versions live record mutations fuzz bench setup clean
+.PHONY: help demo test test-all lint molecule matrix versions lab live record mutations fuzz bench setup clean
 
 help:
 	@echo "make demo       Show what the collection does, on a simulated node. 1 minute, needs root"
@@ -45,11 +44,11 @@ help:
 	@echo "                Run some: SCENARIO=\"kube_nat fleet\" RELEASE=trixie BACKEND=legacy"
 	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. 2 hours, needs root"
 	@echo "make versions   Test the newest ansible-core, and a node with the oldest Python. 10 minutes, needs root"
-	@echo "make live       Test beside the real kube-proxy, API server and Felix, which it builds first. 30 minutes, and 30"
-	@echo "                more for the first build. Needs root. Other versions of kube-proxy: PROXY=\"1.31.4 1.37\""
-	@echo "                Fetch Calico from a clone instead of GitHub: CALICO=/path/to/calico"
-	@echo "make record     Record the rules of the real kube-proxy for tests/conformance, and audit them: PROXY=1.39."
-	@echo "                10 minutes for a new version, 2 for one that is built. Needs root"
+	@echo "make lab        Test over SSH on a real API server and three nodes with kube-proxy. Needs root and micromamba"
+	@echo "make live       Run make lab, and test beside the real kube-proxy, API server and Felix. Needs the same"
+	@echo "                Other versions of kube-proxy: PROXY=\"1.30.3 1.32.3\""
+	@echo "                Felix, and versions that conda-forge lacks: NODENET_BINARIES=DIRECTORY, see docs/testing.md"
+	@echo "make record     Record the rules of the real kube-proxy for tests/conformance, and audit them: PROXY=1.34.3"
 	@echo "make mutations  Test the scenarios: each must detect faults built into the collection. 1 hour, needs root"
 	@echo "                Run some: SCENARIO=kube_nat"
 	@echo "make fuzz       Test with EXAMPLES=5000 random inputs for each property. Hours, needs root"
@@ -87,12 +86,15 @@ versions:
 	@$(TOP)/tests/tools/setup.sh test
 	@$(TOP)/tests/tools/versions.sh
 
-live:
-	@$(TOP)/tests/tools/setup.sh live
-	@NODENET_LIVE_VERSIONS="$(PROXY)" NODENET_CALICO="$(CALICO)" pytest -q $(TOP)/tests/live
+lab:
+	@$(TOP)/tests/tools/setup.sh lab
+	@$(VENV)/bin/pytest -q $(TOP)/tests/lab
+
+live: lab
+	@NODENET_LIVE_VERSIONS="$(PROXY)" pytest -q $(TOP)/tests/live
 
 record:
-	@$(TOP)/tests/tools/setup.sh live
+	@$(TOP)/tests/tools/setup.sh lab
 	@NODENET_LIVE_VERSIONS="$(PROXY)" NODENET_RECORD=1 pytest -q $(TOP)/tests/live/test_kube_proxy.py
 
 mutations:

@@ -1,14 +1,15 @@
 #!/bin/sh
 # Installs what the commands of the Makefile need, unless it is installed.
 #
-#   setup.sh demo | bench | lint | test | live    for these commands ("test" includes those before it)
+#   setup.sh demo | bench | lint | test | lab     for these commands ("test" includes those before it; "lab" is also
+#                                                 for make live and make record)
 #   setup.sh clean                                removes everything that make created in this checkout
 #
 # Debian packages are installed with apt-get if a command is missing. Python packages and other collections go into the
 # virtual environment $VENV, where a symbolic link makes this checkout the collection metal.nodenet.
 set -eu
 
-what=${1:?usage: setup.sh demo|bench|lint|test|live|clean}
+what=${1:?usage: setup.sh demo|bench|lint|test|lab|clean}
 top=$(cd "$(dirname "$0")/../.." && pwd -P)
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 PYTHON=${PYTHON:-python3}
@@ -33,14 +34,24 @@ clean() {
     find "$top" -name __pycache__ -type d -prune -exec rm -rf {} +
 }
 
+# The lab starts sshd in its own namespaces. Debian's package would start one on this machine, now and after each boot,
+# unless this file exists.
+disable_sshd_service() {
+    say "creating /etc/ssh/sshd_not_to_be_run. Remove it if this machine should accept SSH connections"
+    mkdir -p /etc/ssh
+    echo "openssh-server was installed only for the tests of metal.nodenet." >/etc/ssh/sshd_not_to_be_run
+}
+
 install_debian_packages() {
     # command:package
     commands="ip:iproute2 iptables:iptables"
     case $what in
         bench) commands="$commands sysctl:procps" ;;
         lint) commands="git:git shellcheck:shellcheck" ;;
-        test | live) commands="$commands git:git shellcheck:shellcheck sysctl:procps ipset:ipset conntrack:conntrack
+        test) commands="$commands git:git shellcheck:shellcheck sysctl:procps ipset:ipset conntrack:conntrack
             nfacct:nfacct nft:nftables podman:podman chromium:chromium" ;;
+        lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
+            ssh:openssh-client sshd:openssh-server sudo:sudo /usr/bin/python3:python3" ;;
     esac
     missing=
     for pair in $commands; do
@@ -54,14 +65,14 @@ install_debian_packages() {
     [ "$(id -u)" = 0 ] || die "apt-get requires root. Run make as root, or install the packages first"
     export DEBIAN_FRONTEND=noninteractive
     apt-get update -q
+    case $missing in *openssh-server*) disable_sshd_service ;; esac
     # shellcheck disable=SC2086  # several words
     apt-get install -q -y --no-install-recommends $missing
 }
 
 install_python_packages() {
     set -- "$top/requirements.txt"
-    case $what in lint | test | live) set -- "$@" "$top/tests/requirements.txt" ;; esac
-    case $what in live) set -- "$@" "$top/tests/live/requirements.txt" ;; esac
+    case $what in lint | test | lab) set -- "$@" "$top/tests/requirements.txt" ;; esac
     required=$(cat "$@")
     # The packages for the demo are a part of those for the tests, and so on.
     case $(cat "$stamp" 2>/dev/null) in "$required"*) return 0 ;; esac
@@ -110,7 +121,7 @@ link_checkout() {
 
 case $what in
     clean) clean ;;
-    demo | bench | lint | test | live)
+    demo | bench | lint | test | lab)
         install_debian_packages
         install_python_packages
         install_collections
