@@ -13,6 +13,7 @@ import fcntl
 import json
 import os
 import socket
+import time
 from collections.abc import Iterator, Mapping
 from typing import Any
 
@@ -24,6 +25,8 @@ FOLLOW_STATUS = "follow-status"
 _FOLDER = "/run/nodenet"
 #: Returns a number that identifies a network namespace until the next reboot (since Linux 5.14).
 _SO_NETNS_COOKIE = 71
+#: A program waits up to 10 seconds for the shared locks of :func:`is_running`.
+_LOCK_ATTEMPTS, _RETRY_SECONDS = 1000, 0.01
 
 
 def read_runtime_file(name: str) -> Mapping[str, Any]:
@@ -55,10 +58,7 @@ def running(name: str) -> Iterator[None]:
     except OSError as error:
         raise StateError(f"{_FOLDER} cannot be written: {error.strerror}") from None
     try:
-        try:
-            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-        except OSError:
-            raise StateError(f"{name} is already running in this network namespace") from None
+        _lock(handle, name)
         yield
     finally:
         os.close(handle)
@@ -77,6 +77,18 @@ def is_running(name: str) -> bool:
         return True
     finally:
         os.close(handle)
+
+
+def _lock(handle: int, name: str) -> None:
+    """Take the exclusive lock. Wait for shared locks, which only :func:`is_running` takes, for a moment."""
+    for _attempt in range(_LOCK_ATTEMPTS):
+        with contextlib.suppress(OSError):
+            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            return
+        if is_running(name):
+            raise StateError(f"{name} is already running in this network namespace")
+        time.sleep(_RETRY_SECONDS)
+    raise StateError(f"{_path(name)} cannot be locked. Stop the process that has this file open")
 
 
 def _path(name: str) -> str:
