@@ -5,16 +5,31 @@
 
 from __future__ import annotations
 
+import signal
+from collections.abc import Generator
+
 import pytest
+from fuzz.budget import LONG, SECONDS
 from hypothesis import HealthCheck, settings
 
-# Tests must not fail on a slow machine.
-settings.register_profile("nodenet", deadline=None, suppress_health_check=[HealthCheck.too_slow])
+# Tests must not fail on a slow machine, or by chance. Only "make fuzz" uses random examples.
+settings.register_profile("nodenet", deadline=None, suppress_health_check=[HealthCheck.too_slow],
+                          derandomize=not LONG, database=None, print_blob=True)
 settings.load_profile("nodenet")
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark the repetitions with the legacy backend as slow."""
+    """Mark the repetitions with the legacy backend as slow, and give ``make fuzz`` time for its examples."""
     for item in items:
         if hasattr(item, "callspec") and "legacy" in item.callspec.params.values():
             item.add_marker(pytest.mark.slow)
+        if LONG:
+            item.add_marker(pytest.mark.timeout(SECONDS))
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_timeout_set_timer() -> Generator[None, object, object]:
+    """Interrupt a test every 10 seconds after its limit: its cleanup can hang too, and Hypothesis runs it again."""
+    result = yield
+    signal.setitimer(signal.ITIMER_REAL, signal.getitimer(signal.ITIMER_REAL)[0], 10)
+    return result

@@ -15,6 +15,8 @@ from hypothesis import HealthCheck, settings
 
 LONG = "FUZZ_EXAMPLES" in os.environ
 EXAMPLES = int(os.environ.get("FUZZ_EXAMPLES") or 60)
+#: The time limit of each test in ``make fuzz``.
+SECONDS = 300 + 2 * EXAMPLES
 
 #: How many examples each test has run.
 counts: Counter[str] = Counter()

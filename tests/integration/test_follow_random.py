@@ -117,5 +117,4 @@ def test_any_events_end_in_the_rules_of_a_new_run(backend: str) -> None:
     machine = type("Events", (Events,), {"backend": backend})
     # Reducing an example would take hours, because a wrong state is only certain after a while.
     run_state_machine_as_test(machine, settings=settings(
-        max_examples=8, stateful_step_count=40, deadline=None, derandomize=True, database=None,
-        phases=[Phase.generate], suppress_health_check=list(HealthCheck)))
+        max_examples=8, stateful_step_count=40, phases=[Phase.generate], suppress_health_check=list(HealthCheck)))

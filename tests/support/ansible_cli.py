@@ -14,6 +14,7 @@ import functools
 import json
 import os
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -39,14 +40,22 @@ def run_ansible(program: str, *arguments: str, folder: Path | None = None,
         assert server.stdin and server.stdout
         server.stdin.write(json.dumps(request) + "\n")
         server.stdin.flush()
-        code = int(server.stdout.readline())
+        try:
+            code = int(server.stdout.readline())
+        except BaseException:
+            # The test has reached its time limit. The next test must not get the exit code of this run.
+            _server.cache_clear()
+            os.killpg(server.pid, signal.SIGTERM)
+            server.wait()
+            raise
         return subprocess.CompletedProcess([program, *arguments], code, stdout.read(), stderr.read())
 
 
 @functools.cache
 def _server() -> subprocess.Popen[str]:
     """Start the server. It ends with this process, when its standard input is closed."""
-    return subprocess.Popen([sys.executable, __file__], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    return subprocess.Popen([sys.executable, __file__], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                            start_new_session=True)
 
 
 def _serve() -> None:

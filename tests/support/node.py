@@ -13,6 +13,7 @@ import json
 import os
 import re
 import secrets
+import signal
 import socket
 import subprocess
 import traceback
@@ -200,9 +201,15 @@ class Node:
                 pipe.write(output.getvalue())
             os._exit(code)
         os.close(write_end)
-        with os.fdopen(read_end, encoding="utf-8", errors="surrogateescape") as pipe:
-            text = pipe.read()
-        _pid, state = os.waitpid(child, 0)
+        try:
+            with os.fdopen(read_end, encoding="utf-8", errors="surrogateescape") as pipe:
+                text = pipe.read()
+        except BaseException:
+            # The test has reached its time limit.
+            os.kill(child, signal.SIGKILL)
+            raise
+        finally:
+            _pid, state = os.waitpid(child, 0)
         return os.waitstatus_to_exitcode(state), text
 
 

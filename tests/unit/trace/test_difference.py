@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.targets import ACCEPT
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.values import network_ranges
-from hypothesis import given, settings
+from hypothesis import given
 from hypothesis import strategies as st
 
 _NODE = Addresses.of(IPV4, {"eth0": ["10.0.0.1"]})
@@ -102,7 +102,6 @@ def _fate_in(shares: Shares, source: tuple[int, ...]) -> dict[tuple[object, ...]
 
 
 # The same rules in each run.
-@settings(derandomize=True)
 @given(_changed())
 def test_it_agrees_with_traces_of_all_packets(tables: tuple[dict[str, Table], dict[str, Table]]) -> None:
     before = RuleSet(IPV4, tables[0], _NODE)
