@@ -210,17 +210,18 @@ def test_a_failed_undo_names_what_is_still_changed(kube_node: Node, shims: Shims
 
 
 @pytest.fixture
-def held_lock() -> Iterator[None]:
-    with open("/run/xtables.lock", "w", encoding="ascii") as lock:
+def held_lock(tmp_path: Path) -> Iterator[dict[str, str]]:
+    """An environment in which the xtables lock is held. The lock of the machine would block parallel tests."""
+    with open(tmp_path / "xtables.lock", "w", encoding="ascii") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        yield
+        yield {"XTABLES_LOCKFILE": str(lock.name)}
 
 
-def test_f033_f034_a_run_fails_if_the_xtables_lock_is_held(held_lock: None) -> None:
+def test_f033_f034_a_run_fails_if_the_xtables_lock_is_held(held_lock: dict[str, str]) -> None:
     one = Node("legacy")
     try:
         started = time.monotonic()
-        result = one.module(**CLUSTER, backend="legacy", lock_timeout=1)
+        result = one.module(**CLUSTER, backend="legacy", lock_timeout=1, environment=held_lock)
         assert time.monotonic() - started >= 1
         assert result["failed"]
         assert "/run/xtables.lock" in result["msg"]
@@ -231,14 +232,12 @@ def test_f033_f034_a_run_fails_if_the_xtables_lock_is_held(held_lock: None) -> N
         one.close()
 
 
-def test_f033_state_absent_fails_if_the_xtables_lock_is_held() -> None:
+def test_f033_state_absent_fails_if_the_xtables_lock_is_held(held_lock: dict[str, str]) -> None:
     one = Node("legacy")
     try:
         one.four_ways(**CLUSTER, backend="legacy")
         before = one.saves()
-        with open("/run/xtables.lock", "w", encoding="ascii") as lock:
-            fcntl.flock(lock, fcntl.LOCK_EX)
-            result = one.module(state="absent", lock_timeout=1)
+        result = one.module(state="absent", lock_timeout=1, environment=held_lock)
         assert result["failed"]
         assert result["changed"] is False
         assert one.saves() == before

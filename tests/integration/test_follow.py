@@ -11,6 +11,7 @@ import socket
 import subprocess
 import time
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from typing import Any
 
@@ -73,10 +74,11 @@ def test_rules_follow_each_change(agent: Agent, api: ClusterApi) -> None:
         api.delete("Service", "default", "s2")
         program.wait_until_current(api)
         assert "s2" not in agent.node.save("ipv4")
+        program.wait_for_log("default/s2:http: ")
         # Nothing that modules read has changed.
         lines = program.log
         api.put({**CLUSTER[0], "status": {**CLUSTER[0]["status"], "images": ["new"]}})
-        time.sleep(1)
+        program.wait_for_update(after=time.time())
         assert program.log == lines
         assert foreign_rules(agent) == foreign
         before = rules(agent)
@@ -131,11 +133,17 @@ def test_an_incomplete_list_is_not_applied(agent: Agent, api: ClusterApi, tmp_pa
         api.replace(CLUSTER[:5])
         program.wait_until_current(api)
         after = rules(agent)
-        api.replace([CLUSTER[0]])
-        api.expire()
-        time.sleep(2)
+        # The program gets no events for these deletions, only new lists.
+        with api.changed:
+            api.replace([CLUSTER[0]])
+            api.expire()
+        program.wait_for_log("Service: the list lacks 2 of 2 known objects")
+        program.wait(lambda: {"EndpointSlice", "Service"} <= set(agent.status()["follow"]["outdated"]))
+        program.wait_for_update(after=time.time())
+        assert rules(agent) == after
     write_options(agent, tmp_path / "pki", max_service_loss_percent=100)
     assert after != before
+    assert "default/s" in agent.node.save("ipv4")
     with follower(agent) as program:
         program.wait(lambda: "default/s" not in agent.node.save("ipv4"))
 
@@ -143,10 +151,10 @@ def test_an_incomplete_list_is_not_applied(agent: Agent, api: ClusterApi, tmp_pa
 @pytest.mark.slow
 def test_without_the_api_the_rules_stay(agent: Agent, api: ClusterApi, tmp_path: Path) -> None:
     before = rules(agent)
-    write_options(agent, tmp_path / "pki", port=6444)
+    write_options(agent, tmp_path / "pki", port=6444, sync_period=1)
     with follower(agent) as program:
         program.wait_for_log("Service: https://127.0.0.1:6444: ")
-        time.sleep(3)
+        program.wait_for_update(after=time.time())
         assert rules(agent) == before
         assert program.process.poll() is None
 
@@ -156,8 +164,9 @@ def test_rules_of_an_older_cluster_file_are_corrected(agent: Agent, api: Cluster
         api.put(endpoint_slice("10.244.9.9", name="s3-a", service_name="s3"))
         program.wait_until_current(api)
         current = rules(agent)
-        apply_cluster(agent, CLUSTER)
-        assert rules(agent) != current
+        with program.paused():
+            apply_cluster(agent, CLUSTER)
+            assert rules(agent) != current
         program.wait(lambda: rules(agent) == current)
 
 
@@ -190,6 +199,7 @@ def test_rules_that_were_flushed_just_before_an_update_are_restored(agent: Agent
 
 def test_the_program_waits_while_another_run_guards_the_node(agent: Agent, api: ClusterApi) -> None:
     with follower(agent) as program:
+        program.wait_for_update()
         program.wait_until_current(api)
         agent.armed()
         before = rules(agent)
@@ -198,7 +208,7 @@ def test_the_program_waits_while_another_run_guards_the_node(agent: Agent, api: 
         assert rules(agent) == before
         assert agent.guard("confirmed", "run-1")["changed"]
         program.wait_until_current(api)
-        assert "kube_nat_chains: updated again" in program.log
+        program.wait_for_log("kube_nat_chains: updated again")
 
 
 @pytest.mark.slow
@@ -267,8 +277,13 @@ def test_only_one_program_follows_the_cluster(nft_agent: Agent, tmp_path: Path) 
     assert done.returncode == 1
     assert "Install it with the role metal.nodenet.follow" in done.stderr
     with followed_cluster(nft_agent, CLUSTER) as one, follower(nft_agent) as program:
+        # The program takes its lock before its first request.
+        program.wait(lambda: one.requests)
+        second = nft_agent.run("follow")
+        assert second.returncode == 1
+        assert "already running" in second.stderr
+        one.put(endpoint_slice("10.244.9.9", name="s3-a", service_name="s3"))
         program.wait_until_current(one)
-        assert "already running" in nft_agent.run("follow").stderr
 
 
 def test_a_module_waits_for_all_its_objects(nft_agent: Agent, tmp_path: Path) -> None:
@@ -282,8 +297,9 @@ def test_a_module_waits_for_all_its_objects(nft_agent: Agent, tmp_path: Path) ->
         api.errors[path] = 500
         before = rules(nft_agent)
         # The last list arrives while an update waits for another program.
-        with follower(nft_agent) as program:
+        with ExitStack() as stack:
             with locked(nft_agent.state, "test"):
+                program = stack.enter_context(follower(nft_agent))
                 program.wait_for_log("BGPConfiguration: ")
                 del api.errors[path]
                 program.wait_for_log("BGPConfiguration: up to date again")

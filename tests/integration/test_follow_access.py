@@ -20,6 +20,7 @@ from support.builders import endpoint_slice, kubernetes_node, service
 from support.cluster_api import TOKEN, cluster_api
 from support.follower import followed_cluster, follower
 from support.node import enter_namespace
+from support.waiting import wait_until
 
 SERVICES = "/api/v1/services"
 CLUSTER = [kubernetes_node("node-1"), *(item for number in range(8) for item in (
@@ -67,17 +68,23 @@ def test_a_watch_without_events_is_no_failure(nft_agent: Agent, tmp_path: Path) 
         enter_namespace(nft_agent.node.name)
         Watcher(ApiClient(access), Resource("Service", (SERVICES,)), collection).run(lambda _seconds: next(pauses))
 
+    def watches() -> int:
+        return sum("resourceVersion" in query for _path, query in one.requests)
+
     with pytest.MonkeyPatch.context() as patch, cluster_api(nft_agent.node, tmp_path / "pki") as one:
         patch.setattr(api_client, "_TIMEOUT", 1.0)
         one.put(service())
-        thread = threading.Thread(target=watch)
+        thread = threading.Thread(target=watch, daemon=True)
         thread.start()
-        time.sleep(3)
+        wait_until(watches, "the watch begins")
+        # The server is silent for longer than the timeout of other requests.
+        time.sleep(2)
         assert received == []
         one.disconnect()
-        time.sleep(0.5)
+        wait_until(lambda: watches() == 2, "the watch begins again")
         one.disconnect()
         thread.join(20)
+        assert not thread.is_alive()
     assert collection.complete
 
 
@@ -86,8 +93,7 @@ def test_an_expired_client_certificate_can_be_replaced(nft_agent: Agent, tmp_pat
     files = {"token_file": "", "certificate_file": str(pki / "used.crt"), "key_file": str(pki / "client.key")}
     with followed_cluster(nft_agent, CLUSTER, **files) as one:
         subprocess.run(["openssl", "x509", "-req", "-in", "client.csr", "-CA", "ca.crt", "-CAkey", "ca.key", "-days",
-                        "0", "-out", "used.crt"], cwd=pki, check=True, capture_output=True)
-        time.sleep(1.1)
+                        "-1", "-out", "used.crt"], cwd=pki, check=True, capture_output=True)
         before = nft_agent.node.save("ipv4")
         with follower(nft_agent) as program:
             one.put(endpoint_slice("10.244.9.9", name="s3-a", service_name="s3"))

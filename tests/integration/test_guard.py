@@ -19,6 +19,7 @@ from support.calico import MASQ, everything
 from support.foreign import load_foreign
 from support.guarded import NEW, OLD, OTHER_FLOATING, OTHER_MASQ, new_state, old_state, run
 from support.node import Node, node
+from support.waiting import wait_until
 
 
 def test_a_confirmed_run_can_still_be_rolled_back(agent: Agent) -> None:
@@ -77,7 +78,7 @@ def test_an_armed_run_can_be_rolled_back_by_hand(agent: Agent) -> None:
 def test_a_node_rolls_back_after_the_deadline(agent: Agent) -> None:
     old = old_state(agent)
     configurations = agent.files()
-    agent.armed(timeout=30)
+    agent.armed(timeout=15)
     new_state(agent)
     for family in ("ipv4", "ipv6"):
         agent.node.iptables("-A", "FORWARD", "-p", "tcp", "--dport", "4", "-j", "DROP", family=family)
@@ -99,11 +100,14 @@ def test_a_node_rolls_back_after_the_deadline(agent: Agent) -> None:
 
 def wait_for_timer(agent: Agent) -> set[int]:
     """Return the two processes that wait for the deadline, once one of them sleeps."""
-    while True:
+
+    def waiting() -> set[int]:
         processes = set(agent.timer_processes())
         if len(processes) == 2 and any("nanosleep" in Path(f"/proc/{one}/wchan").read_text() for one in processes):
             return processes
-        time.sleep(0.05)
+        return set()
+
+    return wait_until(waiting, "two processes wait for the deadline")
 
 
 @pytest.mark.parametrize("fault", ["read-only", "damaged armed.json"])

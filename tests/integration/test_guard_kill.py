@@ -13,6 +13,7 @@ import random
 import shutil
 import signal
 import subprocess
+import threading
 import time
 from collections.abc import Callable
 from pathlib import Path
@@ -25,6 +26,7 @@ from support.builders import endpoint_slice, service
 from support.calico import MASQ, everything
 from support.guarded import OTHER_MASQ
 from support.shims import Shims
+from support.waiting import wait_until
 
 SIZE = 150
 
@@ -117,20 +119,29 @@ def test_a_killed_rollback_is_repeated_by_the_next_program(agent: Agent, part: i
     assert_no_guard_files(agent)
 
 
+def hold_restore(shims: Shims, backend: str) -> None:
+    """Let iptables-restore create the file ``started``, wait up to a minute for ``go``, run, and create ``done``."""
+    for name in ("iptables", f"iptables-{backend}"):
+        shims.add(name + "-restore", """
+            case "$*" in *--version*) exec "$REAL" "$@" ;; esac
+            cat >"$HERE/input$$"; touch "$HERE/started"
+            for _ in $(seq 1200); do [ -e "$HERE/go" ] && break; sleep 0.05; done
+            "$REAL" "$@" <"$HERE/input$$"; code=$?; touch "$HERE/done"; exit $code""")
+
+
 @pytest.mark.parametrize("killed", ["parent", "child"])
-def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent, killed: str) -> None:
+def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent, shims: Shims, killed: str) -> None:
     old = prepare(agent)
     agent.armed()
     change(agent)
     agent.kill_timer()
-    with subprocess.Popen(["ip", "netns", "exec", agent.node.name, "python3", str(agent.sent), "--state-dir",
-                           str(agent.folder), "roll-back", "--run", "run-1"], stderr=subprocess.PIPE) as process:
-        end = time.monotonic() + 60
-        while not children(process.pid):
-            assert time.monotonic() < end
-            time.sleep(0.005)
-        time.sleep(0.05)
+    hold_restore(shims, agent.node.backend)
+    with subprocess.Popen(["ip", "netns", "exec", agent.node.name, "python3", "-I", "-S", str(agent.sent),
+                           "--state-dir", str(agent.folder), "roll-back", "--run", "run-1"], stderr=subprocess.PIPE,
+                          env={**os.environ, **shims.environment}) as process:
+        wait_until((shims.folder / "started").exists, "the rollback writes")
         os.kill(process.pid if killed == "parent" else children(process.pid)[0], signal.SIGKILL)
+        (shims.folder / "go").touch()
         assert process.stderr
         logged = process.stderr.read().decode()
     assert ("starting again" in logged) is (killed == "child")
@@ -272,21 +283,18 @@ def test_a_rollback_waits_for_the_tools_of_a_killed_run(nft_agent: Agent, shims:
     agent = nft_agent
     old = prepare(agent)
     agent.armed()
-    for name in ("iptables", "iptables-nft"):
-        shims.add(name + "-restore", 'cat >"$HERE/input"; touch "$HERE/started"; sleep 2; "$REAL" "$@" <"$HERE/input"; '
-                                     'touch "$HERE/done"')
+    hold_restore(shims, "nft")
     arguments = {**NEW, **agent.options, "guard": "run-1", "environment": shims.environment}
     group = start(lambda: agent.node.module(**arguments))
-    end = time.monotonic() + 20
-    while not (shims.folder / "started").exists():
-        assert time.monotonic() < end
-        time.sleep(0.01)
+    wait_until((shims.folder / "started").exists, "the run writes")
     # Kill only the run, not the tool that it has started.
     for process in [*children(group), group]:
         os.kill(process, signal.SIGKILL)
     os.waitpid(group, 0)
     assert not (shims.folder / "done").exists()
     assert everything(agent.node) == old
+    # A rollback that does not wait would end within this time.
+    threading.Timer(2, (shims.folder / "go").touch).start()
     agent.ok("roll-back", "--run", "run-1")
     assert (shims.folder / "done").exists()
     assert everything(agent.node) == old

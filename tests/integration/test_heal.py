@@ -16,6 +16,7 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import locked
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive import agent_archive
 from support.agent import Agent, read_only
@@ -173,12 +174,8 @@ def test_heal_does_nothing_while_another_program_holds_the_lock(agent: Agent) ->
     agent.node.module(**CLUSTER, **agent.options, backend=agent.node.backend)
     agent.node.iptables("-t", "nat", "-F")
     broken = agent.node.saves()
-    with subprocess.Popen(["flock", agent.folder / "lock", "sh", "-c", "echo; sleep 600"],
-                          stdout=subprocess.PIPE, start_new_session=True) as holder:
-        assert holder.stdout
-        holder.stdout.readline()
+    with locked(agent.state, "test"):
         assert agent.ok("heal") == ""
-        subprocess.run(["pkill", "-KILL", "-s", str(holder.pid)], check=True)
     assert agent.node.saves() == broken
 
 

@@ -211,10 +211,11 @@ def test_check_mode_ignores_guard_and_lock(nft_node: Node, tmp_path: Path) -> No
 
 def test_a_run_waits_for_the_lock(nft_node: Node, tmp_path: Path) -> None:
     released = tmp_path / "released"
-    with subprocess.Popen(["flock", tmp_path / "lock", "sh", "-c", 'echo; sleep 1; echo >"$0"', released],
-                          stdout=subprocess.PIPE) as holder:
-        assert holder.stdout
+    with subprocess.Popen(["flock", tmp_path / "lock", "sh", "-c", 'echo; read _; sleep 1; echo >"$0"', released],
+                          stdin=subprocess.PIPE, stdout=subprocess.PIPE) as holder:
+        assert holder.stdin and holder.stdout
         holder.stdout.readline()
         assert not released.exists()
+        holder.stdin.close()
         assert nft_node.module(**CLUSTER, state_dir=str(tmp_path))["changed"]
         assert released.exists()

@@ -19,7 +19,6 @@ import ssl
 import subprocess
 import sys
 import threading
-import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -129,9 +128,10 @@ class ClusterApi:
 
     def expire(self) -> None:
         """Forget all changes, so that clients need new lists, and end all watches."""
-        self.oldest = self.version
-        self.events.clear()
-        self.disconnect()
+        with self.changed:
+            self.oldest = self.version
+            self.events.clear()
+            self.disconnect()
 
     def selected(self, kind: str, query: dict[str, str]) -> list[Object]:
         """Return the objects of a kind that match the selectors of a request."""
@@ -238,6 +238,8 @@ class _Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         api, url = self.server.api, urlsplit(self.path)
         query = {name: values[0] for name, values in parse_qs(url.query).items()}
+        # As soon as a test can see the request, disconnect() must end it.
+        generation = api.generation
         api.requests.append((url.path, query))
         certificate = self.connection.getpeercert()  # type: ignore[attr-defined]
         if not certificate and self.headers.get("Authorization") != f"Bearer {TOKEN}":
@@ -257,7 +259,7 @@ class _Handler(BaseHTTPRequestHandler):
         elif "sendInitialEvents" not in query and int(query.get("resourceVersion", api.oldest)) < api.oldest:
             self._error(410)
         else:
-            self._watch(url.path, query)
+            self._watch(url.path, query, generation)
 
     def do_POST(self) -> None:
         """Accept the events that kube-proxy writes."""
@@ -297,14 +299,14 @@ class _Handler(BaseHTTPRequestHandler):
             self.server.api.cut.remove(path)
             self.close_connection = True
 
-    def _watch(self, path: str, query: dict[str, str]) -> None:
+    def _watch(self, path: str, query: dict[str, str], generation: int) -> None:
         api, (version, kind) = self.server.api, PATHS[path]
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Transfer-Encoding", "chunked")
         self.end_headers()
         with api.changed:
-            generation, seen = api.generation, int(query.get("resourceVersion") or 0)
+            seen = int(query.get("resourceVersion") or 0)
             lines: list[Object] = []
             if "sendInitialEvents" in query and api.old_etcd:
                 lines = [{"type": "ERROR", "object": {"kind": "Status", "code": 500, "message": "storage feature"}}]
@@ -341,7 +343,6 @@ class _Handler(BaseHTTPRequestHandler):
         self.wfile.flush()
         if path in self.server.api.cut:
             self.server.api.cut.remove(path)
-            time.sleep(0)
             raise OSError("cut")
 
     def log_message(self, *_arguments: Any) -> None:

@@ -6,6 +6,8 @@
 from __future__ import annotations
 
 import json
+import os
+import signal
 import subprocess
 import sys
 import time
@@ -13,6 +15,8 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import locked
 
 from support.agent import Agent
 from support.cluster_api import HOST, Cluster, ClusterApi, cluster_api
@@ -45,15 +49,39 @@ class Follower:
         """Wait until a text appears so many times in the log."""
         self.wait(lambda: self.log.count(text) >= count)
 
+    def wait_for_update(self, after: float = 0) -> None:
+        """Wait until the program has ended an update or a check after a time, in seconds since 1970."""
+        self.wait(lambda: (self.agent.status()["follow"] or {}).get("updated", 0) > after)
+
+    @contextmanager
+    def paused(self) -> Iterator[None]:
+        """Stop the program between two updates, until the end of the block."""
+        with locked(self.agent.state, "test", _SECONDS):
+            self.process.send_signal(signal.SIGSTOP)
+            os.waitid(os.P_PID, self.process.pid, os.WSTOPPED)
+        try:
+            yield
+        finally:
+            self.process.send_signal(signal.SIGCONT)
+
     def wait_until_current(self, api: Cluster) -> None:
-        """Wait until all changes of the cluster are applied."""
+        """Wait until all changes of the cluster are applied. Without changes, the program may not run yet."""
         module = self.agent.node.module
         arguments = json.loads((self.agent.folder / "applied/kube_nat_chains.json").read_text())["params"]
         file = self.agent.folder.parent / "now.json"
         file.write_text(json.dumps({"kind": "List", "items": list(api.objects.values())}))
         given = {name: value for name, value in arguments.items() if value is not None and name != "saves"}
         given.update(cluster=str(file), remote_src=True, state_dir="/nonexistent")
-        self.wait(lambda: not module(check=True, **given)["changed"])
+
+        def is_current() -> bool:
+            result = module(check=True, **given)
+            if result.get("failed"):
+                # A failed run reports no change either.
+                print(result["msg"])
+                return False
+            return not result["changed"]
+
+        self.wait(is_current)
 
 
 def write_options(agent: Agent, certificates: Path, port: int = 6443, **options: Any) -> None:

@@ -8,13 +8,13 @@ from __future__ import annotations
 import os
 import shutil
 import threading
-import time
 from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node import lock
 from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import LockedError, locked
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from support.waiting import wait_until
 
 
 def test_a_program_that_waited_while_the_directory_was_removed_gets_the_lock(tmp_path: Path) -> None:
@@ -29,8 +29,7 @@ def test_a_program_that_waited_while_the_directory_was_removed_gets_the_lock(tmp
     waiting = threading.Thread(target=wait_and_hold)
     with locked(state, "removing program"):
         waiting.start()
-        while not _opened_twice(state):
-            time.sleep(0.01)
+        wait_until(lambda: _opened_twice(state), "the other program waits for the lock")
         shutil.rmtree(state.path)
     try:
         assert locked_again.wait(30)
@@ -56,5 +55,6 @@ def test_the_lock_works_on_a_full_disk(tmp_path: Path, monkeypatch: pytest.Monke
         raise OSError(28, "No space left on device")
 
     monkeypatch.setattr(lock.os, "pwrite", full)
-    with locked(StateDir(str(tmp_path / "state")), "rollback"):
+    state = StateDir(str(tmp_path / "state"))
+    with locked(state, "rollback"), pytest.raises(LockedError), locked(state, "other program", wait=0):
         pass

@@ -48,13 +48,13 @@ def _worker(source: str, folder: str, queue: Any) -> None:
 def test_processes_wait_for_the_one_that_reduces_the_file(tmp_path: Path) -> None:
     source = write(tmp_path / "cluster.json", *(service(f"web-{number}") for number in range(2000)))
     fork = multiprocessing.get_context("fork")
-    queue: Any = fork.SimpleQueue()
-    workers = [fork.Process(target=_worker, args=(source, str(tmp_path), queue)) for _one in range(6)]
+    queue: Any = fork.Queue()
+    workers = [fork.Process(target=_worker, args=(source, str(tmp_path), queue), daemon=True) for _one in range(6)]
     for worker in workers:
         worker.start()
-    outcomes: list[tuple[ReducedFile, int]] = [queue.get() for _one in workers]
+    outcomes: list[tuple[ReducedFile, int]] = [queue.get(timeout=120) for _one in workers]
     for worker in workers:
-        worker.join()
+        worker.join(60)
     assert len({result for result, _count in outcomes}) == 1
     assert sum(count for _result, count in outcomes) == 1
 
