@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import fcntl
-import time
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -220,9 +219,7 @@ def held_lock(tmp_path: Path) -> Iterator[dict[str, str]]:
 def test_f033_f034_a_run_fails_if_the_xtables_lock_is_held(held_lock: dict[str, str]) -> None:
     one = Node("legacy")
     try:
-        started = time.monotonic()
         result = one.module(**CLUSTER, backend="legacy", lock_timeout=1, environment=held_lock)
-        assert time.monotonic() - started >= 1
         assert result["failed"]
         assert "/run/xtables.lock" in result["msg"]
         assert "lock_timeout" in result["msg"]

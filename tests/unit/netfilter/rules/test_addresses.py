@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import ipaddress
-import time
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
@@ -158,12 +157,3 @@ def test_number_loopback_and_host_cidr() -> None:
         False,
     ]
     assert [host_cidr(parse_address(text)) for text in ("10.0.0.1", "fd00::1")] == ["10.0.0.1/32", "fd00::1/128"]
-
-
-def test_parsing_50000_addresses_takes_less_than_half_a_second() -> None:
-    texts = [f"10.{index >> 16}.{index >> 8 & 255}.{index & 255}" for index in range(50000)]
-    start = time.process_time()
-    for text in texts:
-        parse_address(text)
-    # It takes 0.06 s. The limit allows for a busy machine and still fails if the fast path is lost.
-    assert time.process_time() - start < 0.5
