@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import gc
 import signal
 from collections.abc import Generator
 
@@ -25,6 +26,12 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
             item.add_marker(pytest.mark.slow)
         if LONG:
             item.add_marker(pytest.mark.timeout(SECONDS))
+
+
+def pytest_collection_finish() -> None:
+    """Hide the collected tests from the garbage collector, which would copy their memory in each forked module."""
+    gc.collect()
+    gc.freeze()
 
 
 @pytest.hookimpl(wrapper=True)

@@ -23,6 +23,15 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive i
 from support.node import Node, Result
 
 _SBIN = "/usr/local/sbin:/usr/sbin:/sbin"
+_SITE = str(Path(__file__).parent / "site")
+#: Runs an archive with the cache for compiled code. Otherwise, the agent spends most of its time compiling itself.
+_LAUNCHER = f"""
+import runpy, sys
+sys.path.insert(0, {_SITE!r})
+import sitecustomize
+del sys.path[0], sys.argv[0]
+runpy.run_path(sys.argv[0], run_name="__main__")
+"""
 
 
 class Agent:
@@ -42,11 +51,15 @@ class Agent:
         """Return the agent of a node with this state directory. A new node with it is like a rebooted one."""
         return Agent(one, self.folder.parent)
 
+    def command(self, *words: str) -> list[str]:
+        """Return the command line of the agent on its node."""
+        return ["ip", "netns", "exec", self.node.name, sys.executable, "-I", "-S", "-c", _LAUNCHER, str(self.sent),
+                "--state-dir", str(self.folder), *words]
+
     def run(self, *words: str, environment: Mapping[str, str] | None = None) -> subprocess.CompletedProcess[str]:
         """Run the agent with a Python that has only its standard library, as a systemd unit does."""
         return subprocess.run(
-            ["ip", "netns", "exec", self.node.name, sys.executable, "-I", "-S", str(self.sent), "--state-dir",
-             str(self.folder), *words], capture_output=True, text=True, check=False,
+            self.command(*words), capture_output=True, text=True, check=False,
             env={**os.environ, "PATH": f"{os.environ['PATH']}:{_SBIN}", **(environment or {})})
 
     def ok(self, *words: str, environment: Mapping[str, str] | None = None) -> str:
@@ -70,6 +83,8 @@ class Agent:
         arguments = {**({"run_id": run_id} if run_id else {}), **arguments}
         if state == "armed":
             arguments.update(agent=str(self.sent), agent_sha256=self.sha256)
+            # The process that waits for the deadline inherits this.
+            arguments["environment"] = {"PYTHONPATH": _SITE, **arguments.get("environment", {})}
         return self.node.module(module=commit_guard, check=check, state=state, state_dir=str(self.folder), **arguments)
 
     def armed(self, run_id: str = "run-1", **arguments: Any) -> Result:

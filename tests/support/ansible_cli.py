@@ -11,8 +11,10 @@ nodes because of ``site/sitecustomize.py``.
 from __future__ import annotations
 
 import functools
+import gc
 import json
 import os
+import runpy
 import shutil
 import signal
 import subprocess
@@ -72,11 +74,32 @@ def _serve() -> None:
 
     warnings.filterwarnings("ignore", "AnsibleCollectionFinder has already been configured")
     Path(constants.DEFAULT_LOCAL_TMP, "ansiballz_cache").mkdir()
+    _preload()
     for line in sys.stdin:
         child = os.fork()
         if child == 0:
             _run(**json.loads(line))
         print(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), flush=True)
+
+
+def _preload() -> None:
+    """Do the work that each run, or each of its workers, would repeat."""
+    import ansible.executor.task_executor  # noqa: F401
+    import netaddr  # noqa: F401
+    from ansible.plugins import loader
+    from ansible.utils.collection_loader import _collection_finder
+
+    for plugins in (loader.connection_loader, loader.shell_loader, loader.become_loader):
+        list(plugins.all(class_only=True))
+
+    # Ansible imports the files of collections without Python's cache for compiled code.
+    compile_cached = runpy.run_path(str(Path(__file__).parent / "site/sitecustomize.py"))["_compile_cached"]
+    # With its path in a comment, a file does not share its entry with its copy in an archive.
+    _collection_finder.compile = lambda source, filename, **_options: compile_cached(
+        filename, os.fsencode(source) + f"\n# {filename}".encode())
+
+    # Runs are short, and the garbage collector would copy the memory of each fork.
+    gc.disable()
 
 
 def _run(argv: list[str], folder: str, environment: dict[str, str], output: list[str]) -> None:

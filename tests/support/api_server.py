@@ -136,7 +136,7 @@ def api_server(lists: dict[str, tuple[str, str, list[dict[str, Any]]]],
     if context:
         # The handshake happens in the thread of the connection, not in the one that accepts it.
         http.socket = context.wrap_socket(http.socket, server_side=True, do_handshake_on_connect=False)
-    threading.Thread(target=http.serve_forever, daemon=True).start()
+    threading.Thread(target=http.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
     server.host = f"{'https' if context else 'http'}://127.0.0.1:{http.server_port}"
     try:
         yield server

@@ -183,7 +183,7 @@ def serve(api: ClusterApi, listener: socket.socket, folder: Path) -> ThreadingHT
     context.load_verify_locations(folder / "ca.crt")
     context.verify_mode = ssl.CERT_OPTIONAL
     server = _Server(api, context, listener)
-    threading.Thread(target=server.serve_forever, daemon=True).start()
+    threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
     return server
 
 

@@ -9,7 +9,6 @@ import json
 import os
 import signal
 import subprocess
-import sys
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -118,8 +117,7 @@ def follower(agent: Agent) -> Iterator[Follower]:
     """Run the program with a Python that has only its standard library, as its systemd unit does."""
     log = agent.folder.parent / "follow.log"
     with open(log, "ab") as output:
-        process = subprocess.Popen(["ip", "netns", "exec", agent.node.name, sys.executable, "-I", "-S", str(agent.sent),
-                                    "--state-dir", str(agent.folder), "follow"], stderr=output)
+        process = subprocess.Popen(agent.command("follow"), stderr=output)
     try:
         yield Follower(agent, log, process)
     finally:
