@@ -1,29 +1,50 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Every known bug of similar tools has a test.
+"""Every bug in ``tests/field_cases.md`` has a test that is not disabled and contains a check.
 
-Users found these bugs in kube-proxy, Calico and other tools that write iptables rules. Each bug has a number, which is
-part of the test's name: ``test_f057_…``.
+The number of the bug is part of the test's name: ``test_f057_…``.
 """
 
 from __future__ import annotations
 
+import ast
 import re
 from pathlib import Path
 
-BUGS = """
-f001 f002 f004 f005 f006 f008 f009 f010 f012 f013 f014 f016 f017 f018 f020 f021
-f022 f024 f025 f026 f028 f029 f030 f032 f033 f034 f036 f037 f038 f040 f041 f042
-f044 f045 f046 f048 f049 f050 f052 f053 f054 f056 f057 f058 f060 f061 f062 f064
-f065 f066 f068 f069 f070 f072 f073 f074 f076 f077 f078 f080 f081 f082 f084 f085
-f086 f088 f089 f090 f092 f093 f094 f096 f097 f098 f100 f101
-"""
+import pytest
 
 _TESTS = Path(__file__).resolve().parent.parent
+#: Functions that fail the test if the result is wrong.
+_CHECKS = {"raises", "four_ways"}
+
+
+def checked_bugs(source: str) -> set[str]:
+    """Return the numbers of the bugs that a test file checks."""
+    numbers = set()
+    for test in ast.parse(source).body:
+        if isinstance(test, ast.FunctionDef) and test.name.startswith("test_"):
+            parts = list(ast.walk(test))
+            names = {part.attr for part in parts if isinstance(part, ast.Attribute)}
+            asserts = any(isinstance(part, ast.Assert) and not isinstance(part.test, ast.Constant) for part in parts)
+            if (asserts or names & _CHECKS) and not names & {"skip", "skipif", "xfail"}:
+                numbers.update(re.findall(r"f\d{3}", test.name))
+    return numbers
 
 
 def test_every_bug_has_a_test() -> None:
-    names = [name for path in _TESTS.rglob("test_*.py") for name in re.findall(r"def (test_\w+)", path.read_text())]
-    tested = {number for name in names for number in re.findall(r"f\d{3}", name)}
-    assert set(BUGS.split()) - tested == set()
+    bugs = set(re.findall(r"^\| (f\d{3}) ", (_TESTS / "field_cases.md").read_text().lower(), re.MULTILINE))
+    assert len(bugs) >= 76
+    files = [path for folder in ("unit", "integration", "conformance", "fuzz")
+             for path in (_TESTS / folder).rglob("test_*.py")]
+    assert bugs - {number for path in files for number in checked_bugs(path.read_text())} == set()
+
+
+@pytest.mark.parametrize("source", [
+    "def test_f001(): run()",
+    "def test_f001(): assert True",
+    "# def test_f001(): assert run()",
+    "@pytest.mark.skip\ndef test_f001(): assert run()",
+], ids=["no check", "constant", "comment", "skipped"])
+def test_a_name_alone_does_not_count(source: str) -> None:
+    assert checked_bugs(source) == set()
