@@ -94,10 +94,10 @@ class Case(NamedTuple):
         return next((path for path in paths if path.exists()), paths[0])
 
 
-def all_cases() -> list[Case]:
-    """Return all cases by name."""
+def all_cases(large: bool = False) -> list[Case]:
+    """Return all cases by name. ``large``: also those in ``cases/large``, which take too long for most tests."""
     folders: dict[str, tuple[Path, ...]] = {}
-    for collection in _folders():
+    for collection in _folders(large):
         for path in collection.iterdir():
             if (path / "cluster.json").exists():
                 folders[path.name] = (*folders.get(path.name, ()), path, collection.parent / "nftables" / path.name)
@@ -151,8 +151,8 @@ def shared_folder() -> Path | None:
     return Path(given) if given else None
 
 
-def _folders() -> list[Path]:
-    folders = [_HERE / "cases"]
+def _folders(large: bool) -> list[Path]:
+    folders = [_HERE / "cases", _HERE / "cases/large"] if large else [_HERE / "cases"]
     shared = shared_folder()
     return [*folders, shared] if shared else folders
 

@@ -35,7 +35,8 @@ def _print_missing_collection() -> None:
 
 def _parameters(second_only: bool = False, keeps_old_rules: bool = False) -> list[Any]:
     return [pytest.param(case, version, backend, id=f"{case.name}-{version}-{backend}")
-            for case in all_cases() for version in (case.second_versions if second_only else case.versions)
+            for case in all_cases(large=keeps_old_rules)
+            for version in (case.second_versions if second_only else case.versions)
             for backend in ("nft", "legacy") if not second_only
             or case.keeps_old_rules == keeps_old_rules and (case.name, version) not in _OTHER_CHOICE]
 
