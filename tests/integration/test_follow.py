@@ -74,7 +74,7 @@ def test_rules_follow_each_change(agent: Agent, api: ClusterApi) -> None:
         api.delete("Service", "default", "s2")
         program.wait_until_current(api)
         assert "s2" not in agent.node.save("ipv4")
-        program.wait_for_log("default/s2:http: ")
+        program.wait_for_log("2 chains removed")
         # Nothing that modules read has changed.
         lines = program.log
         api.put({**CLUSTER[0], "status": {**CLUSTER[0]["status"], "images": ["new"]}})
