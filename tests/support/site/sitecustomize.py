@@ -24,7 +24,8 @@ def _compile_cached(path: str, source: bytes) -> CodeType:
     folder = os.path.join(os.path.dirname(__file__), "__pycache__")
     file = os.path.join(folder, f"{hashlib.sha1(source).hexdigest()}.{sys.implementation.cache_tag}.pyc")
     with contextlib.suppress(OSError), open(file, "rb") as cached:
-        code: CodeType = marshal.load(cached)
+        # marshal.load is several times slower, because it reads each value separately.
+        code: CodeType = marshal.loads(cached.read())
         return code
     code = _compile(path, source)
     # The folder may be read-only, and another process may write the same file.
