@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import gc
 import signal
+from collections import Counter
 from collections.abc import Generator
 
 import pytest
@@ -19,11 +20,19 @@ settings.register_profile("nodenet", deadline=None, suppress_health_check=[Healt
 settings.load_profile("nodenet")
 
 
+@pytest.hookimpl(tryfirst=True)
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    """Mark the repetitions with the legacy backend as slow, and give ``make fuzz`` time for its examples."""
+    """Mark repetitions as slow (legacy backend, ``sampled``), and give ``make fuzz`` time for its examples."""
+    seen: Counter[str] = Counter()
     for item in items:
         if hasattr(item, "callspec") and "legacy" in item.callspec.params.values():
             item.add_marker(pytest.mark.slow)
+        sampled = item.get_closest_marker("sampled")
+        if sampled and not item.get_closest_marker("slow"):
+            test = item.nodeid.partition("[")[0]
+            if seen[test] % sampled.kwargs["every"]:
+                item.add_marker(pytest.mark.slow)
+            seen[test] += 1
         if LONG:
             item.add_marker(pytest.mark.timeout(SECONDS))
 

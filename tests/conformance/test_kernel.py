@@ -94,6 +94,7 @@ def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), [one for one in _parameters() if one.values[2] == "nft"])
+@pytest.mark.sampled(every=7)
 def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)
     arguments = module_arguments(case, version, tmp_path)
@@ -110,6 +111,7 @@ def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, vers
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters())
+@pytest.mark.sampled(every=7)
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, version: str, backend: str,
                                                          tmp_path: Path) -> None:
     result = kube_node.four_ways(**module_arguments(case, version, tmp_path), backend=backend)
@@ -123,6 +125,7 @@ def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: 
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters(second_only=True))
+@pytest.mark.sampled(every=4)
 def test_update_gives_the_second_state_and_writes_only_chains_that_differ(kube_node: Node, case: Case, version: str,
                                                                           tmp_path: Path) -> None:
     _load(kube_node, case, version)
@@ -136,6 +139,7 @@ def test_update_gives_the_second_state_and_writes_only_chains_that_differ(kube_n
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters(second_only=True, keeps_old_rules=True))
+@pytest.mark.sampled(every=3)
 def test_rules_that_kube_proxy_removes_later_are_no_difference(kube_node: Node, case: Case, version: str,
                                                                tmp_path: Path) -> None:
     _load(kube_node, case, version, second=True)
@@ -146,6 +150,7 @@ def test_rules_that_kube_proxy_removes_later_are_no_difference(kube_node: Node, 
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters(second_only=True, keeps_old_rules=True))
+@pytest.mark.slow
 def test_update_of_a_cluster_of_about_1000_endpoints(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)
     result = kube_node.four_ways(**module_arguments(case, version, tmp_path, second=True))

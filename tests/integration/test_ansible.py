@@ -81,6 +81,7 @@ def as_watch(objects: dict[str, Any]) -> bytes:
 
 @pytest.mark.parametrize("pack", [lambda data: data, gzip.compress], ids=["plain", "gzip"])
 @pytest.mark.parametrize("form", [as_json, as_yaml, as_documents, as_typed_lists, as_json_lines, as_watch])
+@pytest.mark.sampled(every=5)
 def test_all_formats_of_a_cluster_file_have_the_same_result(nft_node: Node, tmp_path: Path, form: Any,
                                                             pack: Any) -> None:
     nft_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5", "10.244.2.5")],
@@ -91,6 +92,7 @@ def test_all_formats_of_a_cluster_file_have_the_same_result(nft_node: Node, tmp_
 
 
 @pytest.mark.parametrize("paths", [["files/0.json", "files/1.json"], "files/0.json,files/1.json", "files"])
+@pytest.mark.sampled(every=3)
 def test_several_files_have_the_same_result(nft_node: Node, tmp_path: Path, paths: object) -> None:
     nft_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5", "10.244.2.5")],
                     node_name="node-1")
@@ -127,6 +129,7 @@ FILES["cluster.json"] = {**CLUSTER, "items": [*OBJECTS, *(item for one in FILES.
     pytest.param(service_loop_block, 3, "-A cali-cidr-block -d 10.96.0.0/12", id="service_loop_block"),
     pytest.param(calico_host_ips, 3, "add cali40this-host 192.0.2.11", id="calico_host_ips"),
 ])
+@pytest.mark.sampled(every=5)
 def test_the_documented_examples_work(nft_node: Node, tmp_path: Path, page: ModuleType, changes: int,
                                       shown: str) -> None:
     (tmp_path / "files").mkdir()
@@ -164,6 +167,7 @@ BROKEN = {
 
 
 @pytest.mark.parametrize("kind", BROKEN)
+@pytest.mark.sampled(every=6)
 def test_an_invalid_cluster_file_is_refused_and_changes_nothing(nft_node: Node, tmp_path: Path, kind: str) -> None:
     nft_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5")])
     before = nft_node.saves()

@@ -145,6 +145,7 @@ def test_a_kind_that_is_forbidden_in_one_api_is_read_from_the_other(server: ApiS
 
 
 @pytest.mark.parametrize("resource", ["ippools", "bgpconfigurations", "felixconfigurations"])
+@pytest.mark.sampled(every=3)
 def test_calicos_rules_are_not_removed_because_a_permission_is_missing(server: ApiServer, resource: str) -> None:
     server.lists[CRD + "/clusterinformations"] = (
         "crd.projectcalico.org/v1", "ClusterInformation", [bare("ClusterInformation", "default")])
@@ -240,6 +241,7 @@ def test_certificates_that_are_not_accepted(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("how", ["token", "kubeconfig as a file", "kubeconfig inline"])
+@pytest.mark.sampled(every=3)
 def test_a_snapshot_from_the_api(server: ApiServer, tmp_path: Path, how: str) -> None:
     (tmp_path / "kubeconfig").write_text(yaml.safe_dump(kubeconfig(server)))
     api = {"token": {"host": server.host, "api_key": TOKEN},

@@ -43,6 +43,7 @@ def failed(one: Node, shims: Shims, **arguments: Any) -> Result:
 
 @pytest.mark.parametrize("line", [1, 2, 4, 6, 9])
 @pytest.mark.parametrize("start", ["empty", "other members", "other size", "other type"])
+@pytest.mark.sampled(every=3)
 def test_failed_ipset_restore_is_undone(nft_node: Node, shims: Shims, start: str, line: int) -> None:
     if start == "other type":
         nft_node.exec("ipset", "create", MASQ_SET, "hash:ip", "maxelem", "77")

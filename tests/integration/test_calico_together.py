@@ -46,6 +46,7 @@ def module_names(modules: Sequence[ModuleType]) -> str:
 
 @pytest.mark.parametrize("backend", ["nft", "legacy"])
 @pytest.mark.parametrize("modules", SUBSETS, ids=module_names)
+@pytest.mark.sampled(every=4)
 def test_modules_in_any_order_give_the_same_state(backend: str, modules: Sequence[ModuleType]) -> None:
     """calico_host_ips has no rules in shared chains, so it runs at a different place in each order."""
     states = []
@@ -135,6 +136,7 @@ def test_upgrade_of_calico_renames_the_set_of_all_pools(kube_node: Node) -> None
                                    (floating_ip, kube_nat_chains, calico_masq, service_loop_block)],
                          ids=["services first", "services last", "services between"])
 @pytest.mark.parametrize("insert_mode", ["insert", "append"])
+@pytest.mark.sampled(every=3)
 def test_services_and_calico_converge_in_any_order(kube_node: Node, order: Sequence[ModuleType],
                                                    insert_mode: str) -> None:
     calico = {"insert_mode": insert_mode, "backend": kube_node.backend}

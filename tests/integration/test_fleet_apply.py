@@ -138,6 +138,7 @@ def test_nodenet_planned_input_applies_the_cluster_file_of_the_plan(fleet: Fleet
         assert "10.244.2.6" not in rules
 
 
+@pytest.mark.slow
 def test_a_node_that_has_changed_since_the_plan_stops_apply_before_it_writes(fleet: Fleet) -> None:
     fleet.role("kube_nat", kube_nat_cluster=str(fleet.folder / "cluster.json")).ok()
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=2))
@@ -180,6 +181,7 @@ def test_a_failed_node_is_rolled_back_and_the_others_of_its_batch_are_confirmed(
     assert json.loads(agent(fleet, "node2", "status").stdout)["guard"] is None
 
 
+@pytest.mark.slow
 def test_a_node_is_rolled_back_if_a_probe_cannot_reach_it(fleet: Fleet) -> None:
     name = fleet.nodes["node1"].name
     elsewhere = f"{{{{ 'nodenet-test-none' if (nodenet_probe | default({{}})).tcp is defined else '{name}' }}}}"
@@ -189,6 +191,7 @@ def test_a_node_is_rolled_back_if_a_probe_cannot_reach_it(fleet: Fleet) -> None:
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
 
 
+@pytest.mark.slow
 def test_a_node_is_not_confirmed_if_a_probe_task_of_the_user_cannot_reach_it(fleet: Fleet) -> None:
     name = fleet.nodes["node2"].name
     elsewhere = f"{{{{ 'nodenet-test-none' if inventory_hostname == 'node1' else '{name}' }}}}"
@@ -214,6 +217,7 @@ def test_apply_shows_diffs_and_removes_its_temporary_files(
     assert list(temporary.glob("nodenet-*")) == []
 
 
+@pytest.mark.slow
 def test_probes_run_on_the_node_or_the_controller(fleet: Fleet) -> None:
     (fleet.folder / "probe.yml").write_text(yaml.safe_dump([
         {"name": "Create a file", "ansible.builtin.copy": {
@@ -226,6 +230,7 @@ def test_probes_run_on_the_node_or_the_controller(fleet: Fleet) -> None:
     assert (fleet.folder / "called-node1").exists()
 
 
+@pytest.mark.slow
 def test_check_mode_starts_no_guard_and_runs_no_probes(fleet: Fleet) -> None:
     before = fleet.saves()
     probe = {"name": "never", "command": ["false"], "retries": 1, "delay": 0}
@@ -235,12 +240,14 @@ def test_check_mode_starts_no_guard_and_runs_no_probes(fleet: Fleet) -> None:
     assert not (fleet.state_dir("node1") / "guard").exists()
 
 
+@pytest.mark.slow
 def test_nodenet_commit_confirm_false_starts_no_guard(fleet: Fleet) -> None:
     fleet.playbook("apply", nodenet_commit_confirm=False).ok()
     assert "KUBE-SVC-" in fleet.nodes["node2"].save("ipv4")
     assert not (fleet.state_dir("node2") / "guard").exists()
 
 
+@pytest.mark.slow
 def test_refused_effects_on_connections_prevent_the_change(fleet: Fleet) -> None:
     fleet.playbook("apply").ok()
     fleet.write("cluster.json", cluster([]))

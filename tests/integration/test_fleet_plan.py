@@ -66,6 +66,7 @@ def test_plan_shows_changes_and_writes_only_the_cluster_file(fleet: Fleet) -> No
     assert "+ -A KUBE-SERVICES -d 10.96.0.1/32" in (fleet.folder / ".nodenet/plan.html").read_text()
 
 
+@pytest.mark.slow
 def test_a_rule_that_is_not_utf_8_is_in_the_reports(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
     chain = "KUBE-SVC-AAAAAAAAAAAAAAAA"
@@ -76,6 +77,7 @@ def test_a_rule_that_is_not_utf_8_is_in_the_reports(fleet: Fleet) -> None:
         assert r"caf\udce9" in (fleet.folder / ".nodenet" / report).read_text()
 
 
+@pytest.mark.slow
 def test_an_unreachable_node_does_not_stop_the_plan_of_the_others(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
     fleet.nodes["node2"].close()
@@ -89,6 +91,7 @@ def test_an_unreachable_node_does_not_stop_the_plan_of_the_others(fleet: Fleet) 
         fleet.nodes["node2"].open()
 
 
+@pytest.mark.slow
 def test_the_cluster_can_be_in_several_files(fleet: Fleet) -> None:
     whole = cluster(["10.244.1.5"], nodes=HOSTS)
     fleet.write("services.json", {**whole, "items": [one for one in whole["items"] if one["kind"] == "Service"]})
@@ -108,6 +111,7 @@ def invalid_files() -> dict[str, tuple[bytes, str]]:
 
 
 @pytest.mark.parametrize("fault", invalid_files())
+@pytest.mark.sampled(every=4)
 def test_an_invalid_cluster_file_stops_the_run_before_it_connects_to_a_node(fleet: Fleet, fault: str) -> None:
     content, said = invalid_files()[fault]
     (fleet.folder / "cluster.json").write_bytes(content)
@@ -118,6 +122,7 @@ def test_an_invalid_cluster_file_stops_the_run_before_it_connects_to_a_node(flee
     assert fleet.saves() == before
 
 
+@pytest.mark.slow
 def test_a_loss_of_many_services_stops_the_run_before_it_connects_to_a_node(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=10, nodes=HOSTS))
     fleet.playbook("plan").ok()
@@ -127,6 +132,7 @@ def test_a_loss_of_many_services_stops_the_run_before_it_connects_to_a_node(flee
     fleet.playbook("plan", nodenet_max_service_loss_percent=50).ok()
 
 
+@pytest.mark.slow
 def test_verify_fails_and_names_the_services_that_differ(fleet: Fleet) -> None:
     objects: dict[str, Any] = cluster(["10.244.1.5"], nodes=HOSTS)
     fleet.write("cluster.json", objects)

@@ -102,6 +102,7 @@ def test_the_table_names_services_and_causes(fleet: Fleet) -> None:
     assert run.stdout.index("Drift on") < run.stdout.index("PLAY RECAP") < run.stdout.index("verdict ")
 
 
+@pytest.mark.slow
 def test_a_failed_node_hides_no_result(fleet: Fleet, tmp_path: Path) -> None:
     fleet.write("cluster.json", without_calico(["10.244.1.5"]))
     apply(fleet, without_calico(["10.244.1.5"]), "node1")
@@ -120,6 +121,7 @@ def test_a_failed_node_hides_no_result(fleet: Fleet, tmp_path: Path) -> None:
     assert text.endswith("5 nodes: 1 ok, 1 not compared, 3 failed")
 
 
+@pytest.mark.slow
 def test_calico_is_compared_where_the_cluster_has_it(fleet: Fleet) -> None:
     objects = cluster(["10.244.1.5"], nodes=HOSTS)
     fleet.write("cluster.json", objects)
@@ -156,6 +158,7 @@ def set_objects(server: ApiServer, objects: Mapping[str, Any]) -> None:
         server.lists[path] = ("discovery.k8s.io/v1" if path == SLICES else "v1", kind, items)
 
 
+@pytest.mark.slow
 def test_only_differences_that_remain_are_drift(
     fleet: Fleet, server: ApiServer, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -184,6 +187,7 @@ def test_only_differences_that_remain_are_drift(
     fleet.playbook("verify", "--limit=node2").failed("Drift on: node2. Could not be checked: no node", "fault 500")
 
 
+@pytest.mark.slow
 def test_errors_of_the_api_name_problem_and_fix(fleet: Fleet, server: ApiServer) -> None:
     server.faults["/api/v1/services"] = [403]
     run = fleet.playbook("verify").failed("/api/v1/services: 403 fault 403 of the test. Allow the verb list for the "

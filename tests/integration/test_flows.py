@@ -87,6 +87,7 @@ def test_f077_flows_without_an_endpoint_are_deleted_when_the_first_one_is_added(
 @pytest.mark.parametrize(("proxy_node", "layout"), [("nft", "1.24"), ("nft", "1.30"), ("nft", "1.36"),
                                                     ("legacy", "1.36"), ("nftables mode", "1.36")],
                          indirect=["proxy_node"])
+@pytest.mark.sampled(every=5)
 def test_f078_no_flow_remains_if_the_last_pod_or_the_service_is_deleted(proxy_node: Node, after: str,
                                                                         layout: str) -> None:
     options = {**proxy_node.options, "layout": layout}

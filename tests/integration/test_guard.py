@@ -111,6 +111,7 @@ def wait_for_timer(agent: Agent) -> set[int]:
 
 
 @pytest.mark.parametrize("fault", ["read-only", "damaged armed.json"])
+@pytest.mark.slow
 def test_a_node_rolls_back_whatever_happens_to_its_disk(agent: Agent, fault: str) -> None:
     old = old_state(agent)
     agent.armed(timeout=15)
@@ -152,6 +153,7 @@ def test_a_damaged_file_does_not_prevent_a_rollback_by_a_new_process(nft_agent: 
 
 
 @pytest.mark.parametrize("killed", [0, 1])
+@pytest.mark.slow
 def test_a_node_rolls_back_if_one_of_the_waiting_processes_is_killed(nft_agent: Agent, killed: int) -> None:
     old = old_state(nft_agent)
     nft_agent.armed(timeout=15)
@@ -174,6 +176,7 @@ def test_a_rollback_of_the_first_run_removes_everything(agent: Agent) -> None:
     assert not (agent.folder / "applied").exists() or not list((agent.folder / "applied").iterdir())
 
 
+@pytest.mark.slow
 def test_the_timer_of_an_earlier_guard_ignores_the_next_one_of_the_same_run(agent: Agent) -> None:
     old_state(agent)
     agent.armed(timeout=10)

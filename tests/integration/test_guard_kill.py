@@ -90,6 +90,7 @@ def assert_no_guard_files(agent: Agent) -> None:
 
 
 @pytest.mark.parametrize("part", range(8))
+@pytest.mark.sampled(every=5)
 def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, part: int) -> None:
     old = prepare(agent)
     configurations = applied(agent)
@@ -104,6 +105,7 @@ def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, part: int)
 
 
 @pytest.mark.parametrize("part", range(8))
+@pytest.mark.sampled(every=5)
 def test_a_killed_rollback_is_repeated_by_the_next_program(agent: Agent, part: int) -> None:
     """Kill the timer first, then the whole process group of the rollback."""
     old = prepare(agent)
@@ -130,6 +132,7 @@ def hold_restore(shims: Shims, backend: str) -> None:
 
 
 @pytest.mark.parametrize("killed", ["parent", "child"])
+@pytest.mark.sampled(every=2)
 def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent, shims: Shims, killed: str) -> None:
     old = prepare(agent)
     agent.armed()
@@ -150,6 +153,7 @@ def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent,
 
 
 @pytest.mark.parametrize("part", range(6))
+@pytest.mark.sampled(every=3)
 def test_a_killed_confirmation_leaves_one_complete_state(nft_agent: Agent, part: int) -> None:
     agent = nft_agent
     old = prepare(agent)
@@ -168,6 +172,7 @@ def test_a_killed_confirmation_leaves_one_complete_state(nft_agent: Agent, part:
 
 
 @pytest.mark.parametrize("part", range(4))
+@pytest.mark.sampled(every=4)
 def test_a_killed_rollback_of_a_confirmed_run_is_finished(nft_agent: Agent, part: int) -> None:
     agent = nft_agent
     old = prepare(agent)

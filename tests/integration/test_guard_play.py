@@ -8,6 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 from support.agent import Agent
 from support.builders import endpoint_slice, service
 from support.node import Node
@@ -28,6 +29,7 @@ def task(module: str, **arguments: Any) -> dict[str, Any]:
     return {COLLECTION + module: arguments}
 
 
+@pytest.mark.slow
 def test_the_node_agent_is_sent_once(nft_agent: Agent, tmp_path: Path) -> None:
     tasks = [task("node_agent", state_dir=str(nft_agent.folder))]
     assert changed(play(nft_agent.node, tmp_path, tasks, "--check")) == {"node-1": 1}
@@ -54,6 +56,7 @@ def test_one_play_arms_a_guard_and_the_next_one_confirms_it(nft_agent: Agent, tm
     assert nft_agent.status()["last"]["outcome"] == "confirmed"
 
 
+@pytest.mark.slow
 def test_a_node_rolls_back_without_the_controller(nft_agent: Agent, tmp_path: Path) -> None:
     before = nft_agent.node.saves()
     state_dir = {"state_dir": str(nft_agent.folder)}

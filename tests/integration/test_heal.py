@@ -77,6 +77,7 @@ DAMAGE: dict[str, Callable[[Node], None]] = {
 
 
 @pytest.mark.parametrize("damage", DAMAGE)
+@pytest.mark.sampled(every=3)
 def test_heal_restores_what_was_flushed_and_keeps_foreign_rules(agent: Agent, damage: str) -> None:
     one = agent.node
     one.load("ipv4", FOREIGN)

@@ -209,6 +209,7 @@ def run_verify(source: Source, *arguments: str) -> PlaybookRun:
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 
+@pytest.mark.slow
 def test_playbooks_need_no_other_settings(source: Source, server: ApiServer) -> None:
     web = service()
     server.lists["/api/v1/services"] = ("v1", "Service", [{key: web[key] for key in ("metadata", "spec")}])

@@ -35,6 +35,7 @@ def _cases() -> Iterator[Any]:
 
 
 @pytest.mark.parametrize(("case", "proxy_version", "version"), list(_cases()))
+@pytest.mark.sampled(every=3)
 def test_rules_that_packets_match(tracer: Tracer, case: Any, proxy_version: str, version: int) -> None:
     one, family = tracer.node, FAMILY_NAMES[version]
     table, _warnings = desired_table(cluster_for(case, proxy_version), nft_options_for(case, proxy_version), family)

@@ -145,6 +145,7 @@ def test_paper_shows_all_rules_on_white(show: OpenPage, results: Path) -> None:
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("content", [plan, audit])
+@pytest.mark.sampled(every=4)
 def test_the_page_is_accessible(show: OpenPage, results: Path, content: Callable[[Path], str], scheme: str) -> None:
     page = show(content(results), color_scheme=scheme, viewport={"width": 400, "height": 800})
     page.get_by_role("button", name="Unfold all").click()

@@ -60,6 +60,7 @@ def test_prerequisites_set_and_keep_the_sysctls(fleet: Fleet) -> None:
         assert "bridge" not in kept
 
 
+@pytest.mark.slow
 def test_prerequisites_set_route_localnet_only_if_node_ports_need_it(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     one.exec("sysctl", "-q", "-w", f"{LOCALNET}=0")
@@ -84,6 +85,7 @@ def in_mounts(folder: Path, *commands: str) -> dict[str, str]:
     return {"ansible_python_interpreter": str(python)}
 
 
+@pytest.mark.slow
 def test_prerequisites_accept_read_only_sysctls_with_the_right_values(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     one.exec("sysctl", "-q", "-w", f"{FORWARD}=1", f"{LOCALNET}=0")
@@ -109,6 +111,7 @@ module.exit_json(changed=True, msg="installs " + " ".join(module.params["name"])
     ("Debian", "13", "does not know which packages of Debian (family Debian) contain xt_comment.ko"),
     ("Alpine", "3.22", "of Alpine (family Alpine) contain ipset, xt_comment.ko. Set their names in"),
 ])
+@pytest.mark.sampled(every=3)
 def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, version: str, result: str) -> None:
     """The node lacks ipset. Its kernel has modules, but not those of iptables."""
     folder = fleet.folder
@@ -144,6 +147,7 @@ is-enabled) echo enabled ;;
 esac"""
 
 
+@pytest.mark.slow
 def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
         fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
     shims = Shims(fleet.folder / "shims")
@@ -258,6 +262,7 @@ def test_kube_nat_and_calico_nat_apply_check_and_remove(fleet: Fleet) -> None:
     assert "cali-" not in left
 
 
+@pytest.mark.slow
 def test_calico_nat_runs_only_enabled_modules(fleet: Fleet) -> None:
     off = {"calico_nat_floating_ip": False, "calico_nat_host_ips": False, "calico_nat_masq": False}
     fleet.role("calico_nat", **off, calico_nat_service_loop_block_cidrs=["10.96.0.0/12"]).ok()
@@ -270,6 +275,7 @@ def test_the_error_for_an_invalid_value_names_the_variable(fleet: Fleet) -> None
     fleet.role("kube_nat", kube_nat_layout="1.23").failed("kube_nat_layout", "1.23")
 
 
+@pytest.mark.slow
 def test_errors_and_warnings_of_the_node_name_the_variable(fleet: Fleet, tmp_path: Path) -> None:
     (tmp_path / "c.json").write_text(json.dumps({"kind": "List", "items": [service(), endpoint_slice("10.0.0.1")]}))
     invalid = {"kube_nat_cluster": "c.json", "kube_nat_detect_local": {"mode": "cluster_cidr", "cidrs": ["x"]}}

@@ -207,6 +207,7 @@ def verify(folder: Path, **variables: Any) -> PlaybookRun:
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 
+@pytest.mark.slow
 def test_the_playbook_audits_nodes_of_several_versions_without_options(tmp_path: Path) -> None:
     case = next(one for one in all_cases() if one.name == "s11-dual-stack")
     versions = {"node1": "1.28", "node2": "1.30", "node3": "1.37"}

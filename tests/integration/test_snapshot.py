@@ -108,6 +108,7 @@ REFUSED = {
 
 
 @pytest.mark.parametrize("kind", REFUSED)
+@pytest.mark.sampled(every=4)
 def test_invalid_input_stops_the_play_before_the_first_node(nodes: dict[str, Node], tmp_path: Path, kind: str) -> None:
     content, expected = REFUSED[kind]
     if content is not None:
@@ -232,6 +233,7 @@ def test_a_modified_snapshot_is_refused(nodes: dict[str, Node], tmp_path: Path) 
     assert "was modified: its SHA-256 is" in failure(done)
 
 
+@pytest.mark.slow
 def test_ten_thousand_services(nodes: dict[str, Node], tmp_path: Path) -> None:
     slices = [endpoint_slice(f"10.{128 + (number >> 16)}.{number >> 8 & 255}.{number & 255}",
                              name=f"web-{number}", service_name=f"web-{number}")
