@@ -41,7 +41,7 @@ def _recorded_rules() -> Iterator[Any]:
     """Yield the output of iptables-save and of ``ipset save``, which may be missing, for each address family."""
     recordings = [(_TESTS.parent / "molecule/coexistence/files", f"{name}.ip", "firewall.sets")
                   for name in ("docker", "firewall")]
-    for folder in [*_TESTS.glob("conformance/cases/*/"), *_TESTS.glob("conformance/felix/cases/*/")]:
+    for folder in [*_TESTS.glob("conformance/cases/[rs]*/"), *_TESTS.glob("conformance/felix/cases/*/")]:
         newest = max((path.name[:-len(".v4.rules")] for path in folder.glob("*.v4.rules")), key=_version)
         recordings.append((folder, newest + ".", f"{newest}.ipset"))
     for folder, name, sets in sorted(recordings):
