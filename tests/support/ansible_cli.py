@@ -11,9 +11,12 @@ nodes because of ``site/sitecustomize.py``.
 from __future__ import annotations
 
 import functools
+import gc
 import json
 import os
+import runpy
 import shutil
+import signal
 import subprocess
 import sys
 import tempfile
@@ -39,14 +42,22 @@ def run_ansible(program: str, *arguments: str, folder: Path | None = None,
         assert server.stdin and server.stdout
         server.stdin.write(json.dumps(request) + "\n")
         server.stdin.flush()
-        code = int(server.stdout.readline())
+        try:
+            code = int(server.stdout.readline())
+        except BaseException:
+            # The test has reached its time limit. The next test must not get the exit code of this run.
+            _server.cache_clear()
+            os.killpg(server.pid, signal.SIGTERM)
+            server.wait()
+            raise
         return subprocess.CompletedProcess([program, *arguments], code, stdout.read(), stderr.read())
 
 
 @functools.cache
 def _server() -> subprocess.Popen[str]:
     """Start the server. It ends with this process, when its standard input is closed."""
-    return subprocess.Popen([sys.executable, __file__], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+    return subprocess.Popen([sys.executable, __file__], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True,
+                            start_new_session=True)
 
 
 def _serve() -> None:
@@ -63,11 +74,32 @@ def _serve() -> None:
 
     warnings.filterwarnings("ignore", "AnsibleCollectionFinder has already been configured")
     Path(constants.DEFAULT_LOCAL_TMP, "ansiballz_cache").mkdir()
+    _preload()
     for line in sys.stdin:
         child = os.fork()
         if child == 0:
             _run(**json.loads(line))
         print(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]), flush=True)
+
+
+def _preload() -> None:
+    """Do the work that each run, or each of its workers, would repeat."""
+    import ansible.executor.task_executor  # noqa: F401
+    import netaddr  # noqa: F401
+    from ansible.plugins import loader
+    from ansible.utils.collection_loader import _collection_finder
+
+    for plugins in (loader.connection_loader, loader.shell_loader, loader.become_loader):
+        list(plugins.all(class_only=True))
+
+    # Ansible imports the files of collections without Python's cache for compiled code.
+    compile_cached = runpy.run_path(str(Path(__file__).parent / "site/sitecustomize.py"))["_compile_cached"]
+    # With its path in a comment, a file does not share its entry with its copy in an archive.
+    _collection_finder.compile = lambda source, filename, **_options: compile_cached(
+        filename, os.fsencode(source) + f"\n# {filename}".encode())
+
+    # Runs are short, and the garbage collector would copy the memory of each fork.
+    gc.disable()
 
 
 def _run(argv: list[str], folder: str, environment: dict[str, str], output: list[str]) -> None:
