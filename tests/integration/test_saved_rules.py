@@ -130,7 +130,8 @@ def test_nothing_is_compared_if_kube_proxy_writes_no_iptables_rules(machine: Nod
     result = bundle.compare(machine)
     assert (result["changed"], result["diff"]) == (False, [])
     assert result["not_compared"] == (
-        "kube-proxy runs in nftables mode on this node, so there are no iptables rules to compare")
+        "kube-proxy runs in nftables mode on this node, so there are no iptables rules to compare. Save the output of "
+        "nft list ruleset as node-1.nft")
 
 
 COMPLETE = "*{}\n:KUBE-SERVICES - [0:0]\nCOMMIT\n"

@@ -14,11 +14,14 @@ import json
 import re
 from pathlib import Path
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import finding
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import audit_data
 from support.fleet import TOP
 from upgrade.record import record, stored_files
 
@@ -26,9 +29,9 @@ FILES = {
     "*/snapshot.json": formats.ROLLBACK_SNAPSHOT, "applied/*": formats.LAST_APPLIED, "pending/*": formats.LAST_APPLIED,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
-    "pods.json": formats.POD_NAMES}
+    "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES}
 #: Keys of mappings whose own keys are data.
-BY_NAME = {"families", "tables", "chains", "policies", "sets", "hosts", "modules", "names", "removed", "rules"}
+BY_NAME = {"families", "tables", "chains", "policies", "sets", "hosts", "modules", "names", "removed", "rules", "nodes"}
 #: Keys of values that have a format of their own.
 NESTED = {"applied", "items"}
 
@@ -48,6 +51,8 @@ def keys(value, path=""):
 
 def current_formats(folder):
     record(folder, lambda fleet, playbook: fleet.run(playbook).ok())
+    audit = Audit({"node1": Verdict("1.36", (finding("stale", "kube_nat_chains", "stale", ["default/web"]),))})
+    (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
     found = {one.name: set() for one in vars(formats).values() if isinstance(one, formats.Format)}
     for path in stored_files(folder).values():
         kind = next(one for pattern, one in FILES.items() if path.match(pattern))

@@ -14,6 +14,7 @@ import re
 import subprocess
 from pathlib import Path
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import CODES
 from ansible_collections.metal.nodenet.plugins.module_utils.node.cli import _parser
 from support.fleet import TOP
 
@@ -66,7 +67,7 @@ def commands(prefix, parser):
 
 
 def public_names():
-    return {*plugins_and_roles(), *playbooks(), *commands("agent", _parser())}
+    return {*plugins_and_roles(), *playbooks(), *commands("agent", _parser()), *(f"finding {one}" for one in CODES)}
 
 
 def test_no_name_is_lost_and_each_new_one_is_listed():

@@ -77,3 +77,14 @@ def test_details_name_the_chains_in_a_plan(one, tmp_path):
     run = run_plays(tmp_path, [{"hosts": "all", "tasks": tasks}], {"node1": one}, "--check",
                     nodenet_results_dir="results").ok()
     assert re.search(r"ipv4 filter: .*cali-cidr-block", run.stdout)
+
+
+@pytest.mark.slow
+def test_verify_passes_after_apply_in_a_cluster_with_calico(fleet, one):
+    source = {"nodenet_cluster_file": "east,west.json"}
+    fleet.playbook("apply", nodenet_commit_confirm=False, **source).ok()
+    assert "1 node: 1 ok" in fleet.playbook("verify", **source).ok().flat
+    one.iptables("-t", "nat", "-N", "cali-nat-outgoing")
+    fleet.playbook("verify", **source).failed("calico_masq: missing", "unless you set node_calico_nat: true")
+    assert "Set node_calico_nat: true" in fleet.playbook("plan", **source).ok().flat
+    assert "node_calico_nat" not in fleet.playbook("plan", node_calico_nat=False, **source).ok().flat

@@ -11,6 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import with_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, format_audit, read_audit
 
 NOW = datetime(2026, 12, 17, 3, 0, tzinfo=timezone.utc)
@@ -77,10 +79,9 @@ def test_nodes_with_other_versions_or_warnings(tmp_path: Path) -> None:
 
 
 def test_a_running_kube_proxy_is_no_warning_for_each_node(tmp_path: Path) -> None:
-    silent = "kube-proxy is running on this node (pid {}, pid 9), but does not answer"
-    stop = "kube-proxy is running on this node (pid 7). Stop it first, or set takeover: true."
-    found = audit(tmp_path, n1={"warnings": [silent.format(7), stop]}, n2={"warnings": [silent.format(8)]})
-    assert dict(found.warnings) == {"kube-proxy is running on this node, but does not answer": ["n1", "n2"]}
+    warnings = [Notice("proxy-silent", "kube-proxy does not answer"), Notice("other-program", "any text")]
+    result = with_findings("kube_nat_chains", {}, warnings)
+    assert audit(tmp_path, n1=result, n2=result).warnings == {"kube-proxy does not answer": ["n1", "n2"]}
 
 
 def test_many_names_of_nodes_are_wrapped(tmp_path: Path) -> None:

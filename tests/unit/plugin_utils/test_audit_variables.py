@@ -1,0 +1,31 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""An audit takes each option from the variable that the roles pass to it."""
+
+from __future__ import annotations
+
+import re
+
+import pytest
+import yaml
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import CODES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import RoleVariables
+from support.fleet import TOP
+
+
+@pytest.mark.parametrize("role", ["kube_nat", "calico_nat"])
+def test_each_option_has_the_variable_of_the_role(role):
+    (outer,) = yaml.safe_load((TOP / f"roles/node/tasks/{role}.yml").read_text())
+    for task in yaml.safe_load((TOP / f"roles/{role}/tasks/main.yml").read_text()):
+        action = next(key for key in task if key.startswith("metal.nodenet."))
+        names = RoleVariables(lambda _name: True, ()).names(action.rpartition(".")[2])
+        assert task[action].keys() - names.keys() == {"remember", "guard", "expect_plan", "refuse"}
+        for option, name in names.items():
+            assert name in re.findall(r"\w+", outer["vars"].get(f"{role}_{option}", task[action][option]))
+
+
+def test_each_finding_is_documented_with_its_severity():
+    rows = re.findall(r"^\| `([a-z-]+)` \| (error|drift|unknown|info|warning) \|",
+                      (TOP / "docs/findings.md").read_text(), re.MULTILINE)
+    assert dict(rows) == {code: severity for code, (severity, _fix) in CODES.items()}
