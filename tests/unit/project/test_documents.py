@@ -202,7 +202,7 @@ def test_the_security_page_lists_the_rights_for_reading_the_api() -> None:
     # /api/v1/RESOURCE, and /apis/GROUP/VERSION/RESOURCE
     asked = {(path[2] if path[1] == "apis" else "", path[-1]) for path in paths}
     assert given == asked
-    assert all(rule["verbs"] == ["list"] for rule in role["rules"])
+    assert all(rule["verbs"] == ["list", "watch"] for rule in role["rules"])
 
 
 def test_the_diff_in_the_readme_is_what_an_audit_of_the_demo_cluster_prints() -> None:
