@@ -15,10 +15,15 @@ from collections.abc import Iterator
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.observers import effective_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables_rule import TranslatedRule, translate_rule
 
 #: Follows the names of translated tables. Packets meet them after the iptables tables with the same names.
 NFT_SUFFIX = " (nftables)"
+#: The same for a second base chain at the same place. Packets that the first one accepts still meet it.
+SECOND_NFT_SUFFIX = f" 2{NFT_SUFFIX}"
+#: A place between the tables nat and filter, where iptables has no table.
+EARLY_FILTER = "filter-early"
 #: Only the names of chains for several statements of a rule contain it.
 ADDITIONAL = "#"
 
@@ -29,6 +34,8 @@ _TABLES = {
     "nat hook prerouting priority -100": "nat", "nat hook output priority -100": "nat",
     "filter hook input priority 0": "filter", "filter hook forward priority 0": "filter",
     "filter hook output priority 0": "filter", "nat hook postrouting priority 100": "nat",
+    "filter hook input priority -110": "mangle", "filter hook forward priority -110": "mangle",
+    "filter hook output priority -90": EARLY_FILTER,
 }
 
 
@@ -38,6 +45,8 @@ def as_iptables(table: NftTable) -> dict[str, Table]:
     Their names end with ``NFT_SUFFIX``, so they can be evaluated together with those of iptables. Raises
     ``NetfilterError`` if packets meet a base chain where iptables has no rules.
     """
+    if table.is_dormant:
+        return {}
     chains: dict[str, dict[str, list[str]]] = {}
     policies: dict[str, dict[str, str]] = {}
     for name, chain in table.chains.items():
@@ -46,8 +55,12 @@ def as_iptables(table: NftTable) -> dict[str, Table]:
             continue
         where, built_in, policy = hook.groups()
         if where not in _TABLES:
+            if policy == "accept" and not any(effective_rules(chain.rules)):
+                continue
             raise NetfilterError(f"the chain {name} of nftables cannot be evaluated: {hook[0]}")
         place = _TABLES[where] + NFT_SUFFIX
+        if built_in.upper() in policies.get(place, ()):
+            place = _TABLES[where] + SECOND_NFT_SUFFIX
         chains.setdefault(place, {}).setdefault(built_in.upper(), []).append(f"-j {name}")
         policies.setdefault(place, {})[built_in.upper()] = policy.upper()
         _add_chains(table, name, chains[place])

@@ -30,7 +30,7 @@ def changed_part(plan: TablePlan, local: Ranges) -> tuple[NftTable, NftTable]:
     """
     before, after = plan.before or EMPTY_TABLE, plan.after or EMPTY_TABLE
     chains = _leading_to([one.name for one in plan.chains], before, after)
-    if any(_is_base(table.chains.get(name)) for name in chains for table in (before, after)):
+    if plan.changes_flags or any(_is_base(one.chains.get(name)) for name in chains for one in (before, after)):
         # Packets to all destinations meet a changed chain.
         return before, after
     keys = {key for one in plan.sets for key in (*one.removed, *one.added)}

@@ -12,12 +12,13 @@ from itertools import product
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftSet
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.observers import without_observers
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_comment
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
 
 Sets = Mapping[str, NftSet]
 
-_FIELD = r"(?:ip6? [sd]addr|meta l4proto|(?:th|tcp|udp|sctp) dport|[io]ifname)"
+_FIELD = r'(?:ip6? [sd]addr|meta l4proto|(?:th|tcp|udp|sctp) dport|[io]ifname|iif(?= (?:!= )?"))'
 _FIELDS = rf"({_FIELD}(?: \. {_FIELD})*)"
 _VALUES = r"(@\S+|\{ [^{}]+ \}|\S+)"
 _MAP = r"(@\S+|\{ [^{}]+ \})"
@@ -26,7 +27,7 @@ _ELEMENT_COMMENT = re.compile(r'comment "([^"]*)" ')
 #: The option of iptables for each field.
 _OPTIONS = {"ip saddr": "-s", "ip daddr": "-d", "ip6 saddr": "-s", "ip6 daddr": "-d", "meta l4proto": "-p",
             "th dport": "--dport", "tcp dport": "-p tcp --dport", "udp dport": "-p udp --dport",
-            "sctp dport": "-p sctp --dport", "iifname": "-i", "oifname": "-o"}
+            "sctp dport": "-p sctp --dport", "iif": "-i", "iifname": "-i", "oifname": "-o"}
 _ADDRESS_RANGES = {"-s": "--src-range", "-d": "--dst-range"}
 
 
@@ -46,7 +47,9 @@ def translate_rule(rule: str, sets: Sets, additional_chain: str) -> TranslatedRu
     """
     conditions: list[list[str]] = []
     statements: list[list[str]] = []
-    text, position = without_comment(rule), 0
+    text, position = without_comment(without_observers(rule)), 0
+    if not text:
+        return TranslatedRule([], [])
     while position < len(text):
         translated, position = _translate_expression(text, position, sets)
         if translated and target_of(translated[0]):

@@ -11,7 +11,11 @@ from typing import NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.chains import Walk
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables import NFT_SUFFIX
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables import (
+    EARLY_FILTER,
+    NFT_SUFFIX,
+    SECOND_NFT_SUFFIX,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.packets import (
     DESTINATION,
     ICMP_TYPE,
@@ -35,11 +39,11 @@ _TABLES = {
     "PREROUTING": ("mangle", "nat"),
     "INPUT": ("mangle", "filter", "nat", "security"),
     "FORWARD": ("mangle", "filter", "security"),
-    "OUTPUT": ("mangle", "nat", "filter", "security"),
+    "OUTPUT": ("mangle", "nat", EARLY_FILTER, "filter", "security"),
     "POSTROUTING": ("mangle", "nat"),
 }
 #: What the names of tables of the same kind end with, in the order in which packets meet them.
-_SUFFIXES = ("", LEGACY_SUFFIX, NFT_SUFFIX)
+_SUFFIXES = ("", LEGACY_SUFFIX, NFT_SUFFIX, SECOND_NFT_SUFFIX)
 _NEW, _RELATED = single(STATES["NEW"]), single(STATES["RELATED"])
 _ICMPV6 = 58
 _ICMP = union([single(1), single(_ICMPV6)])

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
+    DORMANT,
     MAP,
     SET,
     NftChain,
@@ -17,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
     NftTable,
 )
 
+_TABLE_HEAD = re.compile(r".*\n((?:\t(?:flags|comment) .*\n|\n)*)")
 _BLOCK = re.compile(r"^\t(\w+) (\S+) \{\n(.*?)^\t\}\n", re.MULTILINE | re.DOTALL)
 #: nft continues long lines with further tabs.
 _CONTINUATION = re.compile(r",\n\t{3,} *")
@@ -37,8 +39,17 @@ def parse_table(text: str) -> NftTable:
             chains[name] = _parse_chain(_lines(body))
         elif kind in (SET, MAP):
             sets[name] = _parse_set(kind, _lines(body))
-    head = text.partition("{\n")[2].split("\n", 1)[0]
-    return NftTable(sets, chains, (head[1:],) if head.startswith("\tcomment ") else ())
+    return NftTable(sets, chains, tuple(_table_declaration(text)))
+
+
+def _table_declaration(text: str) -> Iterator[str]:
+    """Yield the flag dormant and the comment. Other flags say which process owns a table, and affect no packet."""
+    head = _TABLE_HEAD.match(text)
+    for line in head[1].split("\n") if head else ():
+        if line.startswith("\tcomment "):
+            yield line[1:]
+        elif "dormant" in line:
+            yield DORMANT
 
 
 def _lines(body: str) -> list[str]:

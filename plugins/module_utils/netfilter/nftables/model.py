@@ -18,6 +18,8 @@ NFT_FAMILIES = {IPV4: "ip", IPV6: "ip6"}
 
 SET = "set"
 MAP = "map"
+#: The line in the declaration of a table that is switched off.
+DORMANT = "flags dormant"
 
 
 class NftSet(NamedTuple):
@@ -49,8 +51,15 @@ class NftTable(NamedTuple):
 
     sets: Mapping[str, NftSet]
     chains: Mapping[str, NftChain]
-    #: Such as its comment.
+    #: ``DORMANT`` and its comment.
     declaration: Sequence[str] = ()
+    #: In a desired state: the chains that it has only because the current state has them. They need not exist.
+    optional_chains: Sequence[str] = ()
+
+    @property
+    def is_dormant(self) -> bool:
+        """Whether the table is switched off, so that no packet meets its chains."""
+        return DORMANT in self.declaration
 
 
 #: Stands for a table that does not exist.

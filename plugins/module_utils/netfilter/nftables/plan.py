@@ -60,7 +60,12 @@ class TablePlan(NamedTuple):
     chains: Sequence[ChainChange] = ()
 
     def __bool__(self) -> bool:
-        return bool(self.sets or self.chains) or (self.before is None) != (self.after is None)
+        return bool(self.sets or self.chains) or (self.before is None) != (self.after is None) or self.changes_flags
+
+    @property
+    def changes_flags(self) -> bool:
+        """Whether an existing table is switched on or off."""
+        return self.before is not None and self.after is not None and self.before.is_dormant != self.after.is_dormant
 
 
 def plan_table(current: NftTable | None, desired: NftTable | None, may_stay: Callable[[str], bool]) -> TablePlan:
@@ -75,7 +80,7 @@ def plan_table(current: NftTable | None, desired: NftTable | None, may_stay: Cal
     for name, chain in after.chains.items():
         old = before.chains.get(name)
         # The kernel deletes a set only if no rule refers to it.
-        if old is None or not _same_chain(old, chain) or (replaced and any(
+        if old is None or not same_chain(old, chain) or (replaced and any(
                 reference in f"{rule} " for reference in replaced for rule in old.rules)):
             chains.append(ChainChange(name, old, chain))
     chains += [ChainChange(name, chain, None) for name, chain in before.chains.items()
@@ -114,5 +119,6 @@ def _essential(declaration: Sequence[str]) -> list[str]:
     return [line for line in declaration if not line.startswith(("comment ", "size "))]
 
 
-def _same_chain(one: NftChain, other: NftChain) -> bool:
+def same_chain(one: NftChain, other: NftChain) -> bool:
+    """Return whether two chains have the same hook, policy and rules."""
     return _same_declaration(one, other) and same_rules(one.rules, other.rules)

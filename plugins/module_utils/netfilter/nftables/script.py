@@ -12,7 +12,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import table_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftSet, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
+    DORMANT,
+    NftChain,
+    NftSet,
+    NftTable,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
 
 #: How many chains with anonymous sets or maps a transaction may create, if there are more. For each of these sets and
@@ -21,7 +26,31 @@ BATCH = 500
 
 
 def scripts(plan: TablePlan, family: str, table: str, keeps_chain: Callable[[str], bool]) -> Iterator[str]:
-    """Yield the scripts for a plan. The last one makes it effective. For the arguments, see :func:`script`.
+    """Yield the scripts for a plan. Only one of them affects packets. For the arguments, see :func:`script`.
+
+    The kernel refuses a transaction that changes both the flag dormant and base chains. So the flag has its own
+    transaction, and everything else changes while the table is dormant.
+    """
+    if plan.after is None or not plan.changes_flags:
+        yield from _content_scripts(plan, family, table, keeps_chain)
+        return
+    switch = table_text(family, table, NftTable({}, {}, _flags(plan)))
+    if plan.after.is_dormant:
+        yield switch
+    if plan.sets or plan.chains:
+        dormant = plan._replace(after=plan.after._replace(declaration=(DORMANT,)))
+        yield from _content_scripts(dormant, family, table, keeps_chain)
+    if not plan.after.is_dormant:
+        yield switch
+
+
+def _flags(plan: TablePlan) -> tuple[str, ...]:
+    """Return the flags that each script must repeat: nft clears those that the declaration of a table lacks."""
+    return (DORMANT,) if plan.after and plan.after.is_dormant else ()
+
+
+def _content_scripts(plan: TablePlan, family: str, table: str, keeps_chain: Callable[[str], bool]) -> Iterator[str]:
+    """Yield the scripts that change sets and chains. The last one makes the changes effective.
 
     If the plan has many new chains with anonymous sets or maps, the others create them. No packet reaches such a chain
     before the last transaction.
@@ -30,12 +59,13 @@ def scripts(plan: TablePlan, family: str, table: str, keeps_chain: Callable[[str
     slow = {name: chain for name, chain in new.items() if any("{" in rule for rule in chain.rules)}
     if len(slow) > BATCH and not any(one.is_replaced for one in plan.sets):
         sets = {one.name: one.after._replace(elements={}) for one in plan.sets if one.before is None and one.after}
-        declaration = plan.after.declaration if plan.before is None and plan.after else ()
+        declaration = plan.after.declaration if plan.before is None and plan.after else _flags(plan)
         # Rules of one chain may lead to any other one.
         yield table_text(family, table, NftTable(sets, dict.fromkeys(new, NftChain()), declaration))
         names = list(slow)
         for index in range(0, len(names), BATCH):
-            yield table_text(family, table, NftTable({}, {name: slow[name] for name in names[index:index + BATCH]}))
+            batch = {name: slow[name] for name in names[index:index + BATCH]}
+            yield table_text(family, table, NftTable({}, batch, _flags(plan)))
         plan = plan._replace(chains=[one for one in plan.chains if one.name not in slow])
     yield script(plan, family, table, keeps_chain)
 
@@ -83,7 +113,7 @@ def _additions(plan: TablePlan) -> NftTable:
     chains = {one.name: NftChain(one.before.declaration if one.before and not one.is_replaced
                                  else one.after.declaration, one.after.rules)
               for one in plan.chains if one.after is not None}
-    declaration = plan.after.declaration if plan.before is None and plan.after else ()
+    declaration = plan.after.declaration if plan.before is None and plan.after else _flags(plan)
     return NftTable(sets, chains, declaration)
 
 

@@ -14,6 +14,9 @@ _ADDRESSES = re.compile(r"(?<=(?:saddr|daddr) )(!= )?\{ ([0-9a-f.:/, -]+) \}")
 #: Texts of other nft versions for the same rule.
 _SPELLINGS = (("addr . port to ", "to "), (" with icmp port-unreachable", ""), (" with icmpv6 port-unreachable", ""))
 
+#: A match for the index of an interface. nft prints a name only while that interface exists, and otherwise a number.
+_BY_INDEX = re.compile(r'iif(?= (?:!= )?")')
+_COUNTED = re.compile(r"\bcounter packets \d+ bytes \d+")
 _UNITS = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
 
 
@@ -26,12 +29,14 @@ def same_rules(one: Sequence[str], other: Sequence[str]) -> bool:
     """Return whether two chains have the same rules, whatever version of nft has printed them."""
     if len(one) != len(other):
         return False
-    return all(first == second or _normalize(first) == _normalize(second) for first, second in zip(one, other))
+    return all(first == second or normalize(first) == normalize(second) for first, second in zip(one, other))
 
 
-def _normalize(rule: str) -> str:
+def normalize(rule: str) -> str:
+    """Return a text that is equal for all spellings of a rule. It has no comment and no numbers of packets."""
     for text, short in _SPELLINGS:
         rule = rule.replace(text, short)
+    rule = _BY_INDEX.sub("iifname", _COUNTED.sub("counter", rule))
     return _ADDRESSES.sub(lambda found: f"{found[1] or ''}{address_set(found[2].split(', ')).strip('{ }')}",
                           without_comment(rule))
 

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import element_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftSet
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, NftChain, NftSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
 
 #: Returns what the name of a chain or the text of an element belongs to, such as a service; empty if unknown.
@@ -23,7 +23,7 @@ class OwnedChange(NamedTuple):
 
     #: The owner; the name of the set or chain if it has none.
     owner: str
-    #: ``set NAME``, ``map NAME`` or ``chain NAME``.
+    #: ``table``, ``set NAME``, ``map NAME`` or ``chain NAME``.
     place: str
     removed: Sequence[str]
     added: Sequence[str]
@@ -31,6 +31,8 @@ class OwnedChange(NamedTuple):
 
 def owned_changes(plan: TablePlan, owner_of: OwnerOf) -> Iterator[OwnedChange]:
     """Yield what changes in a table. An element without a known owner belongs to the owner of its address."""
+    if plan.changes_flags:
+        yield OwnedChange(DORMANT, "table", *_flags(plan))
     addresses: dict[str, str] = {}
     for one in plan.sets:
         for key, rest in (*one.removed.items(), *one.added.items()):
@@ -53,6 +55,13 @@ def owned_changes(plan: TablePlan, owner_of: OwnerOf) -> Iterator[OwnedChange]:
     for chain in plan.chains:
         yield OwnedChange(owner_of(chain.name) or chain.name, f"chain {chain.name}", _lines(chain.before),
                           _lines(chain.after))
+
+
+def _flags(plan: TablePlan) -> list[list[str]]:
+    """Return the flags before and after a plan; an empty list if they stay."""
+    if not plan.changes_flags:
+        return []
+    return [[DORMANT] if table and table.is_dormant else [] for table in (plan.before, plan.after)]
 
 
 def _lines(chain: NftChain | None) -> list[str]:
@@ -120,7 +129,7 @@ def hash_tables(plans: Iterable[tuple[str, TablePlan]]) -> str:
     changes = [[family, plan.before is None, plan.after is None,
                 [[one.name, *map(_set_parts, (one.before, one.after)), sorted(one.removed.items()),
                   sorted(one.added.items())] for one in sorted(plan.sets)],
-                [[one.name, one.before, one.after] for one in sorted(plan.chains)]]
+                [[one.name, one.before, one.after] for one in sorted(plan.chains)], *_flags(plan)]
                for family, plan in plans if plan]
     return hashlib.sha256(json.dumps(changes).encode("utf-8", "surrogateescape")).hexdigest() if changes else ""
 
