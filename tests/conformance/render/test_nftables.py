@@ -14,9 +14,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
     service_cidrs,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import is_of_service
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.older_state import is_older_table
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import read_cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import plan_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import meanings
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables import as_iptables
 from conformance.cases import Case, all_cases, cluster_for, nft_options_for
@@ -58,3 +62,11 @@ def test_a_trace_can_evaluate_the_rules_of_all_versions(case: Case) -> None:
                 for rule in {rule for rules in translated.chains.values() for rule in rules}:
                     # This raises an exception for a rule that kept its text.
                     assert meanings(rule, family)
+
+
+@pytest.mark.parametrize(("case", "version", "second", "family"), _CASES)
+def test_a_recording_is_an_older_state_of_an_empty_cluster(case: Case, version: str, second: bool, family: str) -> None:
+    recorded = parse_table(case.nft_table(family, second, version).read_text(encoding="utf-8"))
+    options = nft_options_for(case, version)
+    empty, _warnings = desired_table(read_cluster([], options.version), options, family, service_cidrs(recorded))
+    assert is_older_table(plan_table(recorded, empty, is_of_service))

@@ -69,7 +69,8 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
         ("findings",),
     ),
     "kube_proxy/nftables": (
-        ("desired", "current", "frontends"),
+        ("desired",),
+        ("current", "frontends", "older_state"),
         ("service_rules", "fixed_objects"),
         ("endpoint_rules",),
         ("context",),
