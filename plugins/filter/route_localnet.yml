@@ -16,8 +16,8 @@ DOCUMENTATION:
           newest one.
       type: str
       required: true
-      choices: [auto, '1.24', '1.25', '1.26', '1.27', '1.28', '1.29', '1.30', '1.31', '1.32', '1.33', '1.34', '1.35',
-                '1.36', '1.37', '1.38']
+      choices: [auto, '1.24', '1.25', '1.26', '1.27', '1.28', '1.29', '1.30', '1.31', '1.32', '1.33.0-5', '1.33',
+                '1.34', '1.35', '1.36', '1.37', '1.38']
     nodeport_addresses:
       description: CIDRs of addresses that accept connections to node ports, or V(primary). By default, all addresses.
       type: list

@@ -18,8 +18,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options i
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, DesiredState
 
-#: kube-proxy versions, the oldest first.
-VERSIONS = tuple(PROXY_VERSIONS)
+#: Minor versions of kube-proxy, the oldest first.
+VERSIONS = tuple(name for name, version in PROXY_VERSIONS.items() if not version.patches)
 SINCE_1_30 = tuple(version for version in VERSIONS if version >= "1.30")
 NEWEST = VERSIONS[-1]
 

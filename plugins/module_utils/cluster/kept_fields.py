@@ -40,6 +40,7 @@ KEPT_FIELDS: dict[str, Mapping[str, Any]] = {
         "spec": {"podCIDR": True, "podCIDRs": True},
         "status": {"addresses": True, "nodeInfo": {"kubeProxyVersion": True, "kubeletVersion": True}},
     },
+    "ServiceCIDR": {**_TYPE, "metadata": {"name": True}, "spec": {"cidrs": True}},
     # Only kube-system/kube-proxy.
     "ConfigMap": {**_TYPE, "metadata": {"name": True, "namespace": True}, "data": {PROXY_CONFIG_KEY: True}},
     "IPPool": {

@@ -3,8 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Differences between kube-proxy versions, as data.
 
-The module option ``layout`` selects an entry by its name, a minor version. Each entry states only what its version
-changed. ``docs/compatibility.md`` says which versions were compared with recordings.
+The module option ``layout`` selects an entry by its name. A minor version stands for its newest patch release. Earlier
+patch releases with other rules have an entry such as ``1.33.0-5``. Each entry states only what its version changed.
+``docs/compatibility.md`` says which versions were compared with recordings.
 """
 
 from __future__ import annotations
@@ -75,11 +76,25 @@ class ProxyVersion:
     nftables_masquerades_by_port: bool
     #: nftables mode has a simple rule for a service with one endpoint.
     nftables_single_dnat: bool
+    #: nftables mode checks for missing endpoints at priority -110, in the hook output thus before DNAT. Without this,
+    #: at priority 0. Two base chains also have other names.
+    nftables_early_filters: bool
+
+    @property
+    def minor(self) -> str:
+        """The minor version, such as ``1.33``."""
+        return ".".join(self.name.split(".")[:2])
+
+    @property
+    def patches(self) -> range:
+        """The patch releases in the name; empty for the entry of a minor version."""
+        first, _dash, last = self.name[len(self.minor) + 1:].partition("-")
+        return range(int(first), int(last) + 1) if last else range(0)
 
     @property
     def keeps_terminating_flows(self) -> bool:
         """Whether UDP flows to a terminating endpoint that still serves stay until it is gone. This changes no rule."""
-        return int(self.name.partition(".")[2]) >= 30
+        return int(self.minor.partition(".")[2]) >= 30
 
 
 _V1_24 = ProxyVersion(
@@ -109,6 +124,7 @@ _V1_24 = ProxyVersion(
     nftables_hairpin_set=False,
     nftables_masquerades_by_port=True,
     nftables_single_dnat=False,
+    nftables_early_filters=True,
 )
 
 _V1_25 = replace(_V1_24, name="1.25", uses_mark_drop=False)
@@ -134,7 +150,8 @@ _V1_31 = replace(_V1_30, name="1.31", hints_annotations=None, nodeport_addresses
 
 _V1_32 = replace(_V1_31, name="1.32")
 
-_V1_33 = replace(_V1_32, name="1.33", nftables_mode=True)
+_V1_33_0 = replace(_V1_32, name="1.33.0-5", nftables_mode=True)
+_V1_33 = replace(_V1_33_0, name="1.33", nftables_early_filters=False)
 
 _V1_34 = replace(_V1_33, name="1.34", zero_cidr_clears_source_ranges=True, node_hints=True,
                  nftables_masquerades_by_port=False)
@@ -157,5 +174,5 @@ _V1_38 = replace(_V1_37, name="1.38", localhost_nodeports_need_127_0_0_1=True)
 
 #: Versions by name, the oldest first.
 PROXY_VERSIONS: dict[str, ProxyVersion] = {version.name: version for version in (
-    _V1_24, _V1_25, _V1_26, _V1_27, _V1_28, _V1_29, _V1_30, _V1_31, _V1_32, _V1_33, _V1_34, _V1_35, _V1_36, _V1_37,
-    _V1_38)}
+    _V1_24, _V1_25, _V1_26, _V1_27, _V1_28, _V1_29, _V1_30, _V1_31, _V1_32, _V1_33_0, _V1_33, _V1_34, _V1_35, _V1_36,
+    _V1_37, _V1_38)}

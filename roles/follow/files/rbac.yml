@@ -27,6 +27,10 @@ items:
       - apiGroups: [discovery.k8s.io]
         resources: [endpointslices]
         verbs: [list, watch]
+      # Only for nftables mode. Without it, the rule for unused cluster IPs is not updated.
+      - apiGroups: [networking.k8s.io]
+        resources: [servicecidrs]
+        verbs: [list, watch]
       # Only for the rules of Calico.
       - apiGroups: [crd.projectcalico.org, projectcalico.org]
         resources: [ippools, bgpconfigurations, workloadendpoints]

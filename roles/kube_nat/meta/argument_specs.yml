@@ -103,6 +103,8 @@ argument_specs:
       kube_nat_layout:
         description:
           - The kube-proxy version whose rules the module creates.
+          - A minor version stands for its newest patch release. V(1.33.0-5) stands
+            for 1.33.0 to 1.33.5, which have other base chains in nftables mode.
           - With V(auto), the module detects it. If nothing on the node or in the
             cluster tells the version, it is the newest one.
         type: str
@@ -117,6 +119,7 @@ argument_specs:
           - '1.30'
           - '1.31'
           - '1.32'
+          - 1.33.0-5
           - '1.33'
           - '1.34'
           - '1.35'

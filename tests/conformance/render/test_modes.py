@@ -14,7 +14,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addr
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
 from conformance.cases import Case, all_cases, cluster_for, local_addresses, nft_options_for
 
-VERSIONS = [name for name, version in PROXY_VERSIONS.items() if version.nftables_mode]
+#: Early filter chains drop some connections of the node that iptables mode delivers.
+VERSIONS = [name for name, one in PROXY_VERSIONS.items() if one.nftables_mode and not one.nftables_early_filters]
 BUILT_IN = {"nat": ("PREROUTING", "INPUT", "OUTPUT", "POSTROUTING"), "filter": ("INPUT", "FORWARD", "OUTPUT")}
 NO_RULES = {table: Table(dict.fromkeys(chains, ()), dict.fromkeys(chains, "ACCEPT"))
             for table, chains in BUILT_IN.items()}

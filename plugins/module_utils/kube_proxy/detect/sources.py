@@ -9,6 +9,7 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, NFTABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 
@@ -17,7 +18,8 @@ LAYOUT = "layout"
 DEFAULTS: dict[str, Any] = {"detect_local": None, "masquerade_all": False, "masquerade_bit": 14,
                             "nodeport_addresses": [], "localhost_nodeports": True}
 _DEFAULT = "default"
-_minor = re.compile(r"v?1\.(\d{1,3})(?!\d)").match
+_MINORS = [name for name, version in PROXY_VERSIONS.items() if not version.patches]
+_version = re.compile(r"v?1\.(\d{1,3})(?!\d)(?:\.(\d{1,9}))?").match
 
 
 class Source(NamedTuple):
@@ -36,16 +38,19 @@ class Source(NamedTuple):
                       () if LAYOUT in names else self.versions)
 
 
-def combine(names: Collection[str], sources: Sequence[Source]) -> tuple[dict[str, dict[str, Any]], list[str]]:
+def combine(names: Collection[str], sources: Sequence[Source],
+            mode: str = IPTABLES) -> tuple[dict[str, dict[str, Any]], list[str]]:
     """Return value and source of each of the options ``names``, and warnings about sources that contradict each other.
 
-    The first source that tells an option wins.
+    The first source that tells an option wins. ``mode``: that of kube-proxy. Patch releases differ only in nftables
+    mode.
     """
     detected: dict[str, dict[str, Any]] = {}
     warnings: list[str] = []
     if LAYOUT in names:
         versions, origin = possible_versions(sources, warnings)
-        detected[LAYOUT] = {"value": versions[-1], "source": origin}
+        version = _patch_level(versions[-1], sources) if mode == NFTABLES else versions[-1]
+        detected[LAYOUT] = {"value": version, "source": origin}
     for name, default in DEFAULTS.items():
         if name not in names:
             continue
@@ -62,28 +67,44 @@ def combine(names: Collection[str], sources: Sequence[Source]) -> tuple[dict[str
 
 
 def possible_versions(sources: Sequence[Source], warnings: list[str]) -> tuple[list[str], str]:
-    """Return the versions that agree with the sources, and the name of the source that decides.
+    """Return the minor versions that agree with the sources, and the name of the source that decides.
 
     A source that contradicts those before it is ignored, with a warning.
     """
-    versions, origin = list(PROXY_VERSIONS), _DEFAULT
+    versions, origin = list(_MINORS), _DEFAULT
     for source in sources:
-        common = [version for version in versions if version in source.versions]
+        minors = {PROXY_VERSIONS[name].minor for name in source.versions}
+        common = [version for version in versions if version in minors]
         if source.versions and not common:
-            warnings.append(_conflict(LAYOUT, versions[-1], origin, source.versions[-1], source.name))
+            warnings.append(_conflict(LAYOUT, versions[-1], origin, PROXY_VERSIONS[source.versions[-1]].minor,
+                                      source.name))
         elif source.versions and len(common) < len(versions):
             versions, origin = common, source.name
     return versions, origin
 
 
+def _patch_level(minor: str, sources: Sequence[Source]) -> str:
+    """Return the entry of a minor version that the first source tells.
+
+    Later sources may tell another one without a warning: kubelet and kube-proxy often differ in their patch release.
+    """
+    for source in sources:
+        names = [name for name in source.versions if PROXY_VERSIONS[name].minor == minor]
+        if len(names) == 1:
+            return names[0]
+    return minor
+
+
 def supported_versions(text: str, warnings: list[str]) -> list[str]:
     """Return the supported version for a version such as ``v1.37.2``, in a list; an empty list if it is unknown."""
-    found = _minor(text)
+    found = _version(text)
     if found is None:
         return []
-    names = list(PROXY_VERSIONS)
-    oldest = int(names[0].split(".")[1])
-    version = names[max(0, min(len(names) - 1, int(found[1]) - oldest))]
+    for one in PROXY_VERSIONS.values():
+        if found[2] and one.minor == f"1.{found[1]}" and int(found[2]) in one.patches:
+            return [one.name]
+    oldest = int(_MINORS[0].split(".")[1])
+    version = _MINORS[max(0, min(len(_MINORS) - 1, int(found[1]) - oldest))]
     if version != f"1.{found[1]}":
         warnings.append(f"{LAYOUT}: kube-proxy 1.{found[1]} is not supported. The rules of {version} are used")
     return [version]

@@ -6,20 +6,23 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import islice
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS, ProxyVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.observers import effective_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS
 
 _MARK = re.compile(r"^meta mark & (0x[0-9a-f]+) ")
 #: Masquerading of traffic to cluster IPs: from other sources than pods, or of all traffic.
 _MASQUERADE = re.compile(r'^ip6? daddr (?:@cluster-ips|[0-9a-f.:]+)(?: \w+ dport \d+)?'
-                         r'(?: ip6? saddr != (\S+)| iifname != "([^"]+)")? (?:meta mark set|jump mark-for-masquerade)')
-_POD_TRAFFIC = re.compile(r'^(?:ip6? saddr (\S+)|iifname "([^"]+)") goto .*"short-circuit pod traffic"')
+                         r'(?: ip6? saddr != (\S+)| iif(?:name)? != "([^"]+)")?'
+                         r' (?:meta mark set|jump mark-for-masquerade)')
+_POD_TRAFFIC = re.compile(r'^(?:ip6? saddr (\S+)|iif(?:name)? "([^"]+)") goto .*"short-circuit pod traffic"')
 
 _NO_CHAIN = NftChain()
 
@@ -28,7 +31,7 @@ def options_from_tables(tables: Mapping[str, NftTable]) -> dict[str, Any]:
     """Return the options that kube-proxy's tables show, by family. An option that no rule tells is missing."""
     options: dict[str, Any] = {}
     for table in tables.values():
-        for rule in table.chains.get(names.MASQUERADING, _NO_CHAIN).rules:
+        for rule in effective_rules(table.chains.get(names.MASQUERADING, _NO_CHAIN).rules):
             found = _MARK.search(rule)
             if found:
                 options["masquerade_bit"] = int(found[1], 16).bit_length() - 1
@@ -49,7 +52,7 @@ def _masquerading(tables: Iterable[NftTable]) -> dict[str, Any]:
     interface = ""
     for table in tables:
         for chain in table.chains.values():
-            for rule in chain.rules[:1]:
+            for rule in islice(effective_rules(chain.rules), 1):
                 found = _MASQUERADE.search(rule) or _POD_TRAFFIC.search(rule)
                 if found and found[1]:
                     cidrs[found[1]] = None
@@ -74,6 +77,9 @@ def versions_from_tables(tables: Iterable[NftTable]) -> list[str]:
         hairpin_set = names.HAIRPIN_CONNECTIONS in table.sets
         versions = [one for one in versions or PROXY_VERSIONS.values()
                     if one.nftables_mode and one.nftables_hairpin_set == hairpin_set]
+        early, by_port = _has_early_filters(table), _masquerades_by_port(table)
+        versions = [one for one in versions if early in (None, one.nftables_early_filters)] or versions
+        versions = [one for one in versions if by_port in (None, one.nftables_masquerades_by_port)] or versions
         # How a service with one endpoint is balanced.
         rules = [rule for name, chain in table.chains.items() if name.startswith(("service-", "local-"))
                  for rule in chain.rules if " dnat " in rule]
@@ -82,3 +88,20 @@ def versions_from_tables(tables: Iterable[NftTable]) -> list[str]:
         elif any("numgen" not in rule for rule in rules):
             versions = [one for one in versions if one.nftables_single_dnat]
     return [one.name for one in versions]
+
+
+def _has_early_filters(table: NftTable) -> bool | None:
+    """Return what the base chains tell that all versions have. Others may be left over from an earlier version."""
+    return _majority([" priority -110;" in " ".join(table.chains[name].declaration)
+                      for name in ("filter-input", "filter-forward", "filter-output") if name in table.chains])
+
+
+def _masquerades_by_port(table: NftTable) -> bool | None:
+    return _majority([" dport " in rule for name, chain in table.chains.items()
+                      if name.startswith(("service-", "local-"))
+                      for rule in islice(effective_rules(chain.rules), 1) if _MASQUERADE.search(rule)])
+
+
+def _majority(votes: Sequence[bool]) -> bool | None:
+    """Return the more frequent value; None if there is none."""
+    return None if 2 * sum(votes) == len(votes) else 2 * sum(votes) > len(votes)

@@ -10,8 +10,11 @@ from collections.abc import Iterable, Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.fixed_objects import UNALLOCATED
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePortName
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.observers import effective_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import address_set
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import known_pods
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import Ranges, single, union
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import KnownAddresses
@@ -23,11 +26,37 @@ _NETWORKS = re.compile(r"daddr (?:\{ (.+?) \}|(\S+)) drop ")
 def service_cidrs(table: NftTable) -> list[str]:
     """Return the networks of cluster IPs that kube-proxy knows; none if it knows none."""
     chain = table.chains.get(names.CLUSTER_IPS_CHECK)
-    for rule in chain.rules if chain else ():
+    for rule in effective_rules(chain.rules) if chain else ():
         found = _NETWORKS.search(rule)
         if found and UNALLOCATED in rule:
             return (found[1] or found[2]).split(", ")
     return []
+
+
+def desired_service_cidrs(cluster: Cluster, family: str, table: NftTable | None, beside_proxy: bool) -> list[str]:
+    """Return the networks in which traffic to unused addresses must be dropped.
+
+    These are those of the ServiceCIDR objects; without such objects, those in the table. A running kube-proxy may lack
+    some or all of them for an hour: it writes them only in a full sync, and its first one does not wait for them.
+    """
+    current = service_cidrs(table) if table else []
+    if not cluster.service_cidrs:
+        return current
+    desired = sorted({network.text for network in cluster.service_cidrs if network.family == family})
+    if not beside_proxy or table is None:
+        return desired
+    if not current:
+        return []
+    try:
+        written = [one for one in desired if _same_addresses([*current, one], current)]
+    except ValueError:
+        # The rule names a set instead of networks.
+        return desired
+    return written if written and _same_addresses(written, current) else desired
+
+
+def _same_addresses(one: Sequence[str], other: Sequence[str]) -> bool:
+    return address_set(one).strip("{ }") == address_set(other).strip("{ }")
 
 
 def known_addresses(pods: Sequence[str], family: str, tables: Sequence[NftTable]) -> KnownAddresses:

@@ -9,13 +9,16 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.context import render_context
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import desired_service_cidrs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.fixed_objects import chains, sets
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import is_of_service
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.service_rules import port_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY, ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import same_chain
 
 DECLARATION = ('comment "rules for kube-proxy"',)
 
@@ -49,3 +52,30 @@ def desired_table(cluster: Cluster, options: ProxyOptions, family: str, service_
     for name, found in elements.items():
         all_sets[name] = all_sets[name]._replace(elements=found)
     return NftTable(all_sets, all_chains, DECLARATION), list(dict.fromkeys(warnings))
+
+
+def desired_for_node(cluster: Cluster, options: ProxyOptions, family: str, current: NftTable | None,
+                     beside_proxy: bool, memo: Memo = NO_MEMO) -> tuple[NftTable, list[str]]:
+    """Return the result of :func:`desired_table` for a node that has the table ``current``.
+
+    ``beside_proxy``: a running kube-proxy has written that table.
+    """
+    cidrs = desired_service_cidrs(cluster, family, current, beside_proxy)
+    table, warnings = desired_table(cluster, options, family, cidrs, memo)
+    return table if current is None else _with_stale_chains(table, current, options, family), warnings
+
+
+def _with_stale_chains(desired: NftTable, current: NftTable, options: ProxyOptions, family: str) -> NftTable:
+    """Add the unmodified chains of another version that kube-proxy leaves after an upgrade or downgrade in place.
+
+    They repeat checks of other chains, or no rule leads to them. A run that converts the table itself deletes them.
+    """
+    version = options.version
+    other = replace(version, nftables_early_filters=not version.nftables_early_filters, nftables_hairpin_set=False)
+    candidates = chains(render_context(replace(options, version=other), family), family, ())
+    stale = {name: current.chains[name] for name, chain in candidates.items()
+             if name not in desired.chains and name in current.chains and same_chain(current.chains[name], chain)}
+    if not stale or not all(is_of_service(name) or name in current.chains or name in current.sets
+                            for name in (*desired.chains, *desired.sets)):
+        return desired
+    return desired._replace(chains={**desired.chains, **stale}, optional_chains=tuple(stale))

@@ -68,7 +68,8 @@ def chains(context: RenderContext, family: str, service_cidrs: Sequence[str]) ->
     if service_cidrs:
         cluster_ips.append(f"{ip} daddr {address_set(service_cidrs)} drop {UNALLOCATED}")
     return {
-        **_base_chains(),
+        **(_early_filter_chains() if context.options.version.nftables_early_filters else _filter_chains()),
+        **_nat_chains(),
         names.NODEPORT_ENDPOINTS_CHECK: NftChain((), (
             f"{rejected_address} {_PORT} vmap @{names.NO_ENDPOINT_NODEPORTS}",)),
         names.SERVICE_ENDPOINTS_CHECK: NftChain((), (f"{frontend} vmap @{names.NO_ENDPOINT_SERVICES}",)),
@@ -82,7 +83,20 @@ def chains(context: RenderContext, family: str, service_cidrs: Sequence[str]) ->
     }
 
 
-def _base_chains() -> dict[str, NftChain]:
+def _early_filter_chains() -> dict[str, NftChain]:
+    return {
+        "filter-prerouting": _base("filter", "prerouting", -110, f"{_NEW} {names.FIREWALL_CHECK}"),
+        "filter-input": _base("filter", "input", -110, f"{_NEW} {names.NODEPORT_ENDPOINTS_CHECK}",
+                              f"{_NEW} {names.SERVICE_ENDPOINTS_CHECK}"),
+        "filter-forward": _base("filter", "forward", -110, f"{_NEW} {names.SERVICE_ENDPOINTS_CHECK}",
+                                f"{_NEW} {names.CLUSTER_IPS_CHECK}"),
+        "filter-output": _base("filter", "output", -110, f"{_NEW} {names.SERVICE_ENDPOINTS_CHECK}",
+                               f"{_NEW} {names.FIREWALL_CHECK}"),
+        "filter-output-post-dnat": _base("filter", "output", -90, f"{_NEW} {names.CLUSTER_IPS_CHECK}"),
+    }
+
+
+def _filter_chains() -> dict[str, NftChain]:
     return {
         "filter-prerouting-pre-dnat": _base("filter", "prerouting", -110, f"{_NEW} {names.FIREWALL_CHECK}"),
         "filter-output-pre-dnat": _base("filter", "output", -110, f"{_NEW} {names.FIREWALL_CHECK}"),
@@ -92,6 +106,11 @@ def _base_chains() -> dict[str, NftChain]:
                                 f"{_NEW} {names.CLUSTER_IPS_CHECK}"),
         "filter-output": _base("filter", "output", 0, f"{_NEW} {names.SERVICE_ENDPOINTS_CHECK}",
                                f"{_NEW} {names.CLUSTER_IPS_CHECK}"),
+    }
+
+
+def _nat_chains() -> dict[str, NftChain]:
+    return {
         "nat-prerouting": _base("nat", "prerouting", -100, f"jump {names.SERVICES}"),
         "nat-output": _base("nat", "output", -100, f"jump {names.SERVICES}"),
         "nat-postrouting": _base("nat", "postrouting", 100, f"jump {names.MASQUERADING}"),

@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.s
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Network
 
 ZONE_LABEL = "topology.kubernetes.io/zone"
 
@@ -56,6 +57,8 @@ class Cluster(NamedTuple):
     warnings: tuple[str, ...]
     #: The same content by namespace, if it was read like that.
     namespaces: Mapping[str, Cluster] = {}
+    #: The networks of all ServiceCIDR objects. Empty if the input has none, so that they are unknown.
+    service_cidrs: tuple[Network, ...] = ()
 
 
 class _ReadObject(NamedTuple):
@@ -68,7 +71,7 @@ class _ReadObject(NamedTuple):
 
 
 def read_cluster(objects: Iterable[object], version: ProxyVersion, memo: Memo = NO_MEMO) -> Cluster:
-    """Read Nodes, Services and EndpointSlices; ignore objects of other kinds.
+    """Read Nodes, Services, EndpointSlices and ServiceCIDRs; ignore objects of other kinds.
 
     Objects without a namespace belong to ``default``. Raises :class:`ObjectError` if an object is invalid, or exists
     twice with different content.
@@ -93,8 +96,10 @@ def read_cluster(objects: Iterable[object], version: ProxyVersion, memo: Memo = 
         service_ports.sort(key=_key)
     endpoint_nodes = frozenset(endpoint.node_name for by_port in endpoints.values() for group in by_port.values()
                                for endpoint in group if endpoint.node_name)
+    cidrs = tuple(network for raw in raws["ServiceCIDR"]
+                  for network in _read_service_cidr(ProxyObject("ServiceCIDR", raw, warnings, namespaced=False)))
     return Cluster(version, nodes, {family: tuple(ports[family]) for family in FAMILIES}, endpoints, endpoint_nodes,
-                   tuple(dict.fromkeys(warnings)))
+                   tuple(dict.fromkeys(warnings)), service_cidrs=cidrs)
 
 
 def read_namespaces(objects: Mapping[str, Sequence[object]], version: ProxyVersion, memo: Memo) -> Cluster:
@@ -110,7 +115,8 @@ def read_namespaces(objects: Mapping[str, Sequence[object]], version: ProxyVersi
         version, {name: node for part in parts for name, node in part.nodes.items()},
         {family: tuple(chain.from_iterable([part.ports[family] for part in parts])) for family in FAMILIES}, endpoints,
         frozenset().union(*(part.endpoint_nodes for part in parts)),
-        tuple(dict.fromkeys(chain.from_iterable([part.warnings for part in parts]))), namespaces)
+        tuple(dict.fromkeys(chain.from_iterable([part.warnings for part in parts]))), namespaces,
+        tuple(network for part in parts for network in part.service_cidrs))
 
 
 def terminating_endpoints(cluster: Cluster, family: str) -> dict[str, frozenset[tuple[str, int]]]:
@@ -143,7 +149,7 @@ def _key(port: ServicePort) -> ServicePortName:
 
 
 def _by_kind(objects: Iterable[object]) -> dict[str, list[Mapping[str, Any]]]:
-    by_kind: dict[str, list[Mapping[str, Any]]] = {"Node": [], "Service": [], "EndpointSlice": []}
+    by_kind: dict[str, list[Mapping[str, Any]]] = {"Node": [], "Service": [], "EndpointSlice": [], "ServiceCIDR": []}
     for index, raw in enumerate(objects):
         if not isinstance(raw, dict):
             raise ObjectError("List", "", "", f"items[{index}]", raw, "is not an object")
@@ -181,6 +187,14 @@ def _read_slice(raw: Mapping[str, Any], version: ProxyVersion) -> _ReadObject:
     warnings: list[str] = []
     item = ProxyObject("EndpointSlice", raw, warnings)
     return _ReadObject(item.namespace, item.name, read_slice(item, version), warnings)
+
+
+def _read_service_cidr(item: ProxyObject) -> Iterator[Network]:
+    """Yield the networks of a ServiceCIDR. kube-proxy also uses one that is not ready, or is being deleted."""
+    for index, text in enumerate(item.texts(item.mapping(item.raw, "spec", "spec"), "cidrs", "spec.cidrs")):
+        network = item.network(f"spec.cidrs[{index}]", text)
+        if network:
+            yield network
 
 
 def _read_node(item: ProxyObject) -> Node:

@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
     read_input,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Resource
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration, Params
 
 #: The objects of each kind by namespace.
@@ -21,13 +22,15 @@ Objects = Mapping[str, Mapping[str, Sequence["dict[str, Any]"]]]
 
 #: The kinds from which each module computes its rules. The others need none.
 KINDS = {
-    "kube_nat_chains": ("Service", "EndpointSlice", "Node"),
+    "kube_nat_chains": ("Service", "EndpointSlice", "Node", "ServiceCIDR"),
     "calico_masq": ("IPPool", "Node"),
     "floating_ip": ("WorkloadEndpoint", "Pod"),
     "service_loop_block": ("BGPConfiguration", "IPPool"),
 }
 #: A cluster with rules always has such objects, so a list without them is wrong.
 ESSENTIAL_KINDS = ("Service", "EndpointSlice", "IPPool")
+#: Updates do not wait for these kinds. A server may not know them, or the token may not be allowed to read them.
+OPTIONAL_KINDS = ("ServiceCIDR",)
 
 _PROXY_NAME = "service.kubernetes.io/service-proxy-name"
 
@@ -49,6 +52,8 @@ def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:
             resources["EndpointSlice"] = Resource("EndpointSlice", ("/apis/discovery.k8s.io/v1/endpointslices",),
                                                   f"!service.kubernetes.io/headless,!{_PROXY_NAME}")
             resources.setdefault("Node", Resource("Node", ("/api/v1/nodes",), field_selector=f"metadata.name={name}"))
+            if one.params.get("mode") == NFTABLES:
+                resources["ServiceCIDR"] = Resource("ServiceCIDR", ("/apis/networking.k8s.io/v1/servicecidrs",))
         elif one.module == "floating_ip":
             kind = "WorkloadEndpoint" if _has_workload_endpoints(one.params) else "Pod"
             resources[kind] = (Resource(kind, ("/apis/projectcalico.org/v3/workloadendpoints",)) if kind != "Pod"

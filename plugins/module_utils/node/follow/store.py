@@ -13,7 +13,11 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_item
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.resources import ESSENTIAL_KINDS, Objects
+from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.resources import (
+    ESSENTIAL_KINDS,
+    OPTIONAL_KINDS,
+    Objects,
+)
 
 _TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
 #: An additional field of Nodes: whether load balancers should send new connections to the node.
@@ -60,8 +64,9 @@ class Store:
         return "Node" not in self.collections or all(item.get(ELIGIBLE) for item in self.collections["Node"].items())
 
     def problems(self) -> dict[str, tuple[float, str]]:
-        """Return since when and why objects may be outdated, by kind."""
-        return {kind: one.problem for kind, one in self.collections.items() if one.problem}
+        """Return since when and why objects may be outdated, by kind. Optional kinds are only logged."""
+        return {kind: one.problem for kind, one in self.collections.items()
+                if one.problem and kind not in OPTIONAL_KINDS}
 
     def take(self) -> tuple[Objects, list[float]]:
         """Return all objects, and when the changes since the last call were triggered in the cluster."""
@@ -82,7 +87,8 @@ class Collection:
     """The objects of one kind: the receiver of a :class:`Watcher`."""
 
     def __init__(self, store: Store, kind: str, known: Iterable[dict[str, Any]]) -> None:
-        self.complete = False
+        #: Whether updates can use the objects.
+        self.complete = kind in OPTIONAL_KINDS
         #: Since when and why the objects may be outdated.
         self.problem: tuple[float, str] | None = None
         self._store = store
@@ -152,8 +158,9 @@ class Collection:
         """Take the reason for which the objects may be outdated; an empty text if they are not any more."""
         known = self.problem[1] if self.problem else ""
         if message != known:
-            self._store.log(f"{self._kind}: {message}. The rules stay as they are" if message
-                            else f"{self._kind}: up to date again")
+            effect = ("Only the rule for unused cluster IPs stays as it is" if self._kind in OPTIONAL_KINDS
+                      else "The rules stay as they are")
+            self._store.log(f"{self._kind}: {message}. {effect}" if message else f"{self._kind}: up to date again")
         self.problem = (self.problem[0] if self.problem else time.time(), message) if message else None
 
     def _check_loss(self, found: dict[str, dict[str, dict[str, Any]]]) -> None:
