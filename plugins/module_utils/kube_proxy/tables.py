@@ -14,9 +14,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import (
     has_endpoint,
     known_addresses,
-    service_cidrs,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import (
+    desired_for_node,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.frontends import udp_frontends
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
     Cluster,
@@ -53,7 +54,7 @@ def _desired_table(cluster: Cluster, options: ProxyOptions, memo: Memo, warnings
                    family: str, current: NftTable | None) -> NftTable:
     if current is not None and beside_proxy:
         options = replace(options, is_programmed=partial(has_endpoint, current))
-    table, new_warnings = desired_table(cluster, options, family, service_cidrs(current) if current else (), memo)
+    table, new_warnings = desired_for_node(cluster, options, family, current, beside_proxy, memo)
     warnings += new_warnings
     return table
 

@@ -198,7 +198,7 @@ def _rules_and_cluster(params: Mapping[str, Any], found: Source, objects: Sequen
 
 def _combine(params: Mapping[str, Any], names: Sequence[str], sources: Sequence[Source], objects: Sequence[Any] | None,
              warnings: Sequence[str]) -> Detection:
-    detected, conflicts = combine(names, sources)
+    detected, conflicts = combine(names, sources, params["mode"])
     values = {name: one["value"] for name, one in detected.items()}
     return Detection({**params, **values}, detected, [*warnings, *conflicts], objects=objects)
 

@@ -14,11 +14,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.net
     NETLINK_NETFILTER,
     Netlink,
     attribute,
+    attributes,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool, run_tool
 
 # Constants of linux/netfilter/nf_tables.h.
-_GET_RULE = 0xA07
+_GET_TABLE, _GET_RULE = 0xA01, 0xA07
+_TABLE_NAME, _TABLE_FLAGS, _TABLE_DORMANT = 1, 2, 0x1
 _RULE_TABLE, _RULE_CHAIN = 1, 2
 _FAMILY_NUMBERS = {"ip": socket.AF_INET, "ip6": socket.AF_INET6}
 
@@ -67,3 +69,15 @@ def has_rules(family: str, table: str, chain: str) -> bool:
             return bool(link.dump(_GET_RULE, request))
     except OSError:
         return False
+
+
+def is_dormant(family: str, table: str) -> bool:
+    """Return whether a table exists and is switched off, without running ``nft``."""
+    header = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0)
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            messages = link.request(_GET_TABLE, header + attribute(_TABLE_NAME, table.encode() + b"\0"))
+    except OSError:
+        return False
+    return any(kind == _TABLE_FLAGS and int.from_bytes(value, "big") & _TABLE_DORMANT
+               for message in messages for kind, value in attributes(message, len(header)))

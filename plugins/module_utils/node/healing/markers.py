@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import iptables_of_backend
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules, is_dormant
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
@@ -47,7 +47,8 @@ def find_markers(done: RunResult) -> dict[str, Any]:
             rules += [[tool.family, tool.backend, name, *marker] for marker in _markers_of(table)]
         sets.update({one.name: bool(one.members) for one in state.desired.sets})
     chains = [[NFT_FAMILIES[one.tool.family], one.tool.name, name] for one in done.tables if one.desired
-              for name, chain in one.desired.chains.items() if any("hook" in line for line in chain.declaration)]
+              for name, chain in one.desired.chains.items() if any("hook" in line for line in chain.declaration)
+              and name not in one.desired.optional_chains]
     return {"rules": rules, "sets": sets, **({"nftables": chains} if chains else {})}
 
 
@@ -84,6 +85,8 @@ class MarkerCheck:
                        for text in self._missing_rule(family, backend, table, chain, kind, rule)]
             missing += [f"rules of chain {chain} in nftables table {family} {table}" for family, table, chain in chains
                         if not has_rules(family, table, chain)]
+            missing += [f"hooks of the dormant nftables table {family} {table}"
+                        for family, table in sorted({marker[:2] for marker in chains}) if is_dormant(family, table)]
         except (KeyError, ValueError, TypeError):
             raise StateError(f"{path} is damaged: its markers are not valid") from None
         return [*missing, *self._missing_sets(sets)]
