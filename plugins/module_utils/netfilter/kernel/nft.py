@@ -26,7 +26,8 @@ _RULE_TABLE, _RULE_CHAIN = 1, 2
 _FAMILY_NUMBERS = {"ip": socket.AF_INET, "ip6": socket.AF_INET6}
 
 _NFT_GET_TABLE, _NFT_GET_CHAIN = 0xA01, 0xA04
-_NFTA_TABLE_NAME = 1
+_NFTA_TABLE_NAME, _NFTA_TABLE_FLAGS = 1, 2
+_TABLE_DORMANT = 0x1
 _NFTA_CHAIN_TABLE, _NFTA_CHAIN_HOOK = 1, 4
 #: The families whose chains packets meet, by number.
 _NFT_FAMILIES = {IPV4: {1: "inet", 2: "ip"}, IPV6: {1: "inet", 10: "ip6"}}
@@ -106,3 +107,15 @@ def filtering_nft_tables(family: str) -> list[str]:
 
 def _text(name: bytes) -> str:
     return name.rstrip(b"\0").decode("utf-8", "replace")
+
+
+def is_dormant(family: str, table: str) -> bool:
+    """Return whether a table exists and is switched off, without running ``nft``."""
+    header = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0)
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            messages = link.request(_NFT_GET_TABLE, header + attribute(_NFTA_TABLE_NAME, table.encode() + b"\0"))
+    except OSError:
+        return False
+    return any(kind == _NFTA_TABLE_FLAGS and int.from_bytes(value, "big") & _TABLE_DORMANT
+               for message in messages for kind, value in attributes(message, len(header)))

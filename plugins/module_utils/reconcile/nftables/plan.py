@@ -111,7 +111,8 @@ class NftablesPlan:
         """Return family, table and name of the base chains."""
         return {"nftables": [[NFT_FAMILIES[one.tool.family], one.tool.name, name] for one in self._states if one.desired
                              for name, chain in one.desired.chains.items()
-                             if any("hook" in line for line in chain.declaration)]}
+                             if any("hook" in line for line in chain.declaration)
+                             and name not in one.desired.optional_chains]}
 
     def changed_services(self) -> list[str]:
         """Return the service ports whose chains change."""
