@@ -17,6 +17,7 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import KINDS, read_api
+from kubernetes.client import Configuration
 from support.api_server import TOKEN, ApiServer, api_server, tls
 from support.builders import endpoint_slice, service
 from support.certificates import Authority
@@ -46,6 +47,12 @@ def lists() -> dict[str, tuple[str, str, list[dict[str, Any]]]]:
         CONFIG_MAPS: ("v1", "ConfigMap", [bare("ConfigMap", "coredns"), bare("ConfigMap", "kube-proxy")]),
         "/api/v1/pods": ("v1", "Pod", [bare("Pod", "a")]),
     }
+
+
+@pytest.fixture(autouse=True)
+def _default_configuration() -> None:
+    """Forget the kubeconfig of an earlier test, which the package kubernetes keeps as the default of the process."""
+    Configuration.set_default(None)
 
 
 @pytest.fixture
