@@ -180,6 +180,7 @@ def test_recordings_have_conntrack_calls() -> None:
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _with_conntrack_calls())
+@pytest.mark.sampled(every=3)
 def test_update_selects_all_flows_that_kube_proxy_deleted(kube_node: Node, case: Case, version: str,
                                                           tmp_path: Path) -> None:
     _load(kube_node, case, version)

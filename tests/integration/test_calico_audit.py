@@ -99,6 +99,7 @@ def ids(cases: list[tuple[ModuleType, str, str, str]]) -> list[str]:
 
 
 @pytest.mark.parametrize(("module", "table", "rule", "place"), MISSING, ids=ids(MISSING))
+@pytest.mark.sampled(every=3)
 def test_one_missing_rule_or_jump_is_shown_and_repaired(felix_node: Node, module: ModuleType, table: str, rule: str,
                                                         place: str) -> None:
     before = everything(felix_node)

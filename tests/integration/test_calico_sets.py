@@ -321,6 +321,7 @@ def test_host_ips_are_the_nodes_addresses_without_pods_and_services(nft_node: No
 MANY = [f"10.{number >> 16}.{number >> 8 & 255}.{number & 255}" for number in range(100_000)]
 
 
+@pytest.mark.slow
 def test_one_change_in_a_large_set_writes_one_member(nft_node: Node, shims: Shims) -> None:
     result = nft_node.module(module=calico_masq, **hosts(*MANY), backend=nft_node.backend)
     assert result["plan"]["set_members"]["added"] > 100_000

@@ -80,6 +80,7 @@ def test_removal_of_one_module_keeps_the_others(kube_node: Node, removed: Module
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations(SHARING)), ids=module_names)
+@pytest.mark.sampled(every=3)
 def test_shared_chain_and_its_jump_exist_while_a_module_has_rules_in_it(kube_node: Node,
                                                                         order: Sequence[ModuleType]) -> None:
     before = foreign.load_foreign(kube_node)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any
 
+import pytest
 from support.builders import endpoint_slice, port_chain, service
 from support.node import Node
 
@@ -27,6 +28,7 @@ def cluster(endpoints: int) -> dict[str, Any]:
                                 endpoint_slice("10.245.0.1", name="small-a", service_name="small")]}
 
 
+@pytest.mark.slow
 def test_comments_may_be_those_of_a_smaller_or_larger_cluster(kube_node: Node) -> None:
     small = port_chain("SVC", "default/small:http")
     for first, second in ((1000, 1001), (1001, 1000)):

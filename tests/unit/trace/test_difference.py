@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from itertools import product
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.classes import Shares
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.difference import TrafficChange, compare_traffic
@@ -103,6 +104,7 @@ def _fate_in(shares: Shares, source: tuple[int, ...]) -> dict[tuple[object, ...]
 
 # The same rules in each run.
 @given(_changed())
+@pytest.mark.slow
 def test_it_agrees_with_traces_of_all_packets(tables: tuple[dict[str, Table], dict[str, Table]]) -> None:
     before = RuleSet(IPV4, tables[0], _NODE)
     after = before.with_tables(tables[1])
