@@ -103,7 +103,8 @@ mutations:
 
 fuzz:
 	@$(TOP)/tests/tools/setup.sh test
-	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q $(TOP)/tests/fuzz
+	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q $(TOP)/tests/fuzz $(TOP)/tests/integration/test_follow_random.py
+	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q -m hypothesis $(TOP)/tests/unit
 
 bench:
 	@$(TOP)/tests/tools/setup.sh bench

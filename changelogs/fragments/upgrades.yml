@@ -12,3 +12,7 @@ bugfixes:
     passed an option only once and want to keep it, add it to the inventory.
   - floating_ip - a node that got floating IPs by default keeps them. Set ``enabled`` to end the warning.
   - playbook verify - passes after an apply without ``node_calico_nat`` in a cluster with Calico.
+  - follow role - the service no longer fails to start while the healer checks whether it runs.
+  - cluster_snapshot - a read with ``host`` no longer uses credentials from the kubeconfig of the inventory.
+  - >-
+    ``traffic`` and ``refuse`` see the effects of a plan on a node whose iptables tables do not exist yet.

@@ -83,7 +83,7 @@ class StateDir:
         """Return the sorted names of the files in a folder, without temporary files; none if the folder is missing."""
         try:
             return sorted(name for name in os.listdir(self.file(folder)) if not name.startswith("."))
-        except FileNotFoundError:
+        except (FileNotFoundError, NotADirectoryError):
             return []
         except OSError as error:
             raise StateError(f"state_dir: {self.file(folder)} cannot be read: {error.strerror}") from None

@@ -4,7 +4,8 @@
 """Replaces the names of options in messages by those of the variables that the user set.
 
 A module only knows its options. Where a role or a playbook passes a variable to an option, the name of the variable
-ends with that of the option: ``kube_nat_detect_local`` for ``detect_local``.
+ends with that of the option: ``kube_nat_detect_local`` for ``detect_local``. Where it passes ``NAME.option``, the
+dictionary ``NAME_variables`` has the variable.
 """
 
 from __future__ import annotations
@@ -44,6 +45,9 @@ def replacing_options(names: Mapping[str, str]) -> Callable[[str], str]:
 def _variable_of(option: str, value: Any, variables: Mapping[str, Any]) -> str:
     """Return the variable in a template whose name ends with that of the option; the option if there is none."""
     name = option
+    source = re.match(rf"\{{\{{ (\w+)\.{re.escape(option)}\b", value) if isinstance(value, str) else None
+    if source:
+        value = variables.get(f"{source[1]}_variables", {}).get(option, value)
     for _step in range(_MAX_STEPS):
         found = re.search(rf"(?<![\w.'\"])(?:[a-z]\w*_)?{re.escape(option)}\b", value) if (
             isinstance(value, str) and "{{" in value) else None

@@ -123,7 +123,7 @@ FILES["cluster.json"] = {**CLUSTER, "items": [*OBJECTS, *(item for one in FILES.
 
 
 @pytest.mark.parametrize(("page", "changes", "shown"), [
-    pytest.param(kube_nat_chains, 3, "default/web:http (tcp)", id="kube_nat_chains"),
+    pytest.param(kube_nat_chains, 4, "default/web:http (tcp)", id="kube_nat_chains"),
     pytest.param(calico_masq, 4, "add cali40masq-ipam-pools 10.244.0.0/16", id="calico_masq"),
     pytest.param(floating_ip, 2, "--to-destination 10.244.1.5", id="floating_ip"),
     pytest.param(service_loop_block, 3, "-A cali-cidr-block -d 10.96.0.0/12", id="service_loop_block"),

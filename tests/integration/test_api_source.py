@@ -17,7 +17,6 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import KINDS, read_api
-from kubernetes.client import Configuration
 from support.api_server import TOKEN, ApiServer, api_server, tls
 from support.builders import endpoint_slice, service
 from support.certificates import Authority
@@ -47,12 +46,6 @@ def lists() -> dict[str, tuple[str, str, list[dict[str, Any]]]]:
         CONFIG_MAPS: ("v1", "ConfigMap", [bare("ConfigMap", "coredns"), bare("ConfigMap", "kube-proxy")]),
         "/api/v1/pods": ("v1", "Pod", [bare("Pod", "a")]),
     }
-
-
-@pytest.fixture(autouse=True)
-def _default_configuration() -> None:
-    """Forget the kubeconfig of an earlier test, which the package kubernetes keeps as the default of the process."""
-    Configuration.set_default(None)
 
 
 @pytest.fixture
@@ -271,3 +264,13 @@ def test_a_snapshot_from_the_api(server: ApiServer, tmp_path: Path, how: str) ->
     assert "/api/v1/nodes: 500" in failure(refused)
     assert TOKEN not in refused.text
     assert json.loads((tmp_path / "snapshots" / "last.json").read_text())["services"][0] == "default/web-0"
+
+
+def test_a_read_does_not_use_the_credentials_of_an_earlier_one(server: ApiServer, tmp_path: Path) -> None:
+    (tmp_path / "config").write_text(json.dumps({
+        "current-context": "a", "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
+        "clusters": [{"name": "a", "cluster": {"server": server.host}}],
+        "users": [{"name": "a", "user": {"token": TOKEN}}]}))
+    read_api(**options(server, host=None, api_key=None, kubeconfig=str(tmp_path / "config")))
+    with pytest.raises(ClusterFileError, match="401"):
+        read_api(**options(server, api_key="another token"))

@@ -77,8 +77,8 @@ def test_a_healthy_table_does_not_differ(one: Recorded, table: str, kubelet: str
 
 
 @pytest.mark.parametrize(("mode", "kubelet", "layout"), [
-    ("nftables", "v1.33.5+k3s1", "1.33.0-5"), ("nftables", "v1.33.6", "1.33"), ("iptables", "v1.33.4", "1.33")])
-def test_the_node_object_tells_the_patch_release(one: Recorded, mode: str, kubelet: str, layout: str) -> None:
+    ("nftables", "v1.33.5+k3s1", "1.33"), ("nftables", "v1.33.6", "1.33"), ("iptables", "v1.33.4", "1.33")])
+def test_the_node_object_tells_only_the_minor(one: Recorded, mode: str, kubelet: str, layout: str) -> None:
     one.objects[0]["status"]["nodeInfo"]["kubeletVersion"] = kubelet
     assert one.run(check=True, mode=mode)["detected"]["layout"] == {"value": layout, "source": "Node object"}
 

@@ -87,6 +87,17 @@ def test_a_flush_of_one_family_names_it(proxy_node, apply):
     assert "ipv6" in evidence and "ipv4" not in evidence
 
 
+def test_a_node_without_any_table_does_not_deliver(proxy_node):
+    found = findings(proxy_node, cluster(["10.244.1.5"])["items"], **proxy_node.options)
+    assert found["not-delivered"]["subject"] == ["default/web0:http"]
+
+
+def test_a_rule_that_only_counts_has_no_effect(nft_node, apply):
+    apply(nft_node, objects("10.244.1.5"), mode="nftables")
+    nft_node.exec("nft", "insert rule ip kube-proxy services counter")
+    assert list(findings(nft_node, objects("10.244.1.5"))) == ["changed", "no-traffic-effect"]
+
+
 def test_a_wrong_option_is_the_cause_in_each_mode(proxy_node, apply):
     apply(proxy_node, objects("10.244.1.5"), masquerade_bit=20)
     assert "use 20" in findings(proxy_node, objects("10.244.1.5"), masquerade_bit=14)["other-option"]["evidence"]

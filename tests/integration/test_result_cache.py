@@ -45,7 +45,8 @@ def apply_and_check(node: Node, folder: str, **arguments: Any) -> dict[str, Any]
 
 
 def without_timings(result: dict[str, Any]) -> dict[str, Any]:
-    return {key: value for key, value in result.items() if key != "timings"}
+    """Also leave out the findings, which only check mode returns."""
+    return {key: value for key, value in result.items() if key not in ("timings", "findings")}
 
 
 def is_cached(result: dict[str, Any]) -> bool:

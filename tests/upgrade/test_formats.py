@@ -22,7 +22,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.con
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import audit_data
+from support.builders import service
 from support.fleet import TOP
+from support.node import node
 from upgrade.record import record, stored_files
 
 FILES = {
@@ -51,6 +53,10 @@ def keys(value, path=""):
 
 def current_formats(folder):
     record(folder, lambda fleet, playbook: fleet.run(playbook).ok())
+    with node() as one:
+        # Only a run without changes is certain to be cached.
+        for _run in range(2):
+            one.module(services=[service()], state_dir=str(folder / "state"))
     audit = Audit({"node1": Verdict("1.36", (finding("stale", "kube_nat_chains", "stale", ["default/web"]),))})
     (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
     found = {one.name: set() for one in vars(formats).values() if isinstance(one, formats.Format)}

@@ -41,9 +41,14 @@ def findings_of(module: str, result: Mapping[str, Any], warnings: Iterable[str],
     if result.get("failed"):
         yield finding("error", module, result["msg"])
     elif result.get("changed"):
-        yield from list(_drift(module, result.get("differences") or {}, now)) or [
+        differences = result.get("differences") or {}
+        yield from list(_drift(module, differences, now)) or [
             finding("changed", module, "the node does not have the desired state")]
-        yield from _traffic(module, result["traffic"]) if result.get("traffic") else ()
+        traffic = result.get("traffic")
+        yield from _traffic(module, traffic) if traffic else ()
+        # A cause such as another mark or stale flows can have effects that new connections do not show.
+        if traffic and traffic.get("complete") and not traffic["count"] and "cause" not in differences:
+            yield finding("no-traffic-effect", module, "no effect on traffic")
     if result.get("not_compared"):
         yield finding(code_of(result["not_compared"], "not-compared"), module, result["not_compared"])
     if result.get("not_judged"):
@@ -72,8 +77,6 @@ def _drift(module: str, found: Mapping[str, Any], now: datetime) -> Iterator[Fin
 
 
 def _traffic(module: str, traffic: Mapping[str, Any]) -> Iterator[Finding]:
-    if not traffic["count"] and traffic.get("complete"):
-        yield finding("no-traffic-effect", module, "no effect on traffic")
     for effect in _EFFECTS:
         count = traffic["effects"].get(effect, 0)
         names = [one["service"] or one["destination"] for one in traffic["changes"] if effect in one["effects"]]

@@ -11,14 +11,15 @@ back the rules of any earlier run. The last-applied configuration has the same i
 from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.node import last_applied
+from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, PENDING, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
 
 
-def read_earlier_runs(state_dir: StateDir, module: str, guarded: bool = False) -> EarlierRuns:
-    """Return what earlier runs of a module have left. A damaged file counts as none. Raises ``NewerFormatError``."""
+def last_configuration(state_dir: StateDir, module: str, guarded: bool = False) -> Configuration:
+    """Return the configuration of the last run. A damaged file counts as none. Raises ``NewerFormatError``."""
     try:
         stored = ((last_applied.read(state_dir, PENDING, module) if guarded else None)
                   or last_applied.read(state_dir, APPLIED, module))
@@ -26,8 +27,13 @@ def read_earlier_runs(state_dir: StateDir, module: str, guarded: bool = False) -
         raise
     except StateError:
         stored = None
-    recorded = _recorded(module)
-    if stored is None or stored.params is None:
+    return stored or Configuration(module, None)
+
+
+def read_earlier_runs(state_dir: StateDir, module: str, guarded: bool = False) -> EarlierRuns:
+    """Return what a run may inherit from earlier runs of its module. Raises ``NewerFormatError``."""
+    stored, recorded = last_configuration(state_dir, module, guarded), _recorded(module)
+    if stored.params is None:
         return EarlierRuns({}, recorded)
     explicit = recorded if stored.explicit is None else frozenset(stored.explicit)
     return EarlierRuns({name: value for name, value in stored.params.items() if name not in explicit},

@@ -30,9 +30,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness
     calico_mode,
     stale_chains,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import read_earlier_runs
+from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import (
+    last_configuration,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions, common_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH, StateDir
 
@@ -53,7 +55,8 @@ def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any
     options = RunOptions.from_params(params, check_mode=True)
     context = RunContext(options, KUBE_NAT_CHAINS.tables)
     context.read_ahead()
-    earlier = read_earlier_runs(StateDir(options.state_dir), KUBE_NAT_CHAINS.name)
+    # The report describes the node as it is, whoever has chosen its options.
+    earlier = EarlierRuns(last_configuration(StateDir(options.state_dir), KUBE_NAT_CHAINS.name).params or {})
     found = KUBE_NAT_CHAINS.detect(params, context, earlier, None)
     warnings += found.warnings
     results = list(_check(found, context, warnings))

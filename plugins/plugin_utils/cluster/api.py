@@ -220,11 +220,14 @@ def _connect(connection: Mapping[str, Any], timeout: int) -> tuple[str, Get]:
     try:
         import urllib3
         from ansible_collections.kubernetes.core.plugins.module_utils.k8s.client import get_api_client
+        from kubernetes.client import Configuration
         from kubernetes.client.rest import RESTClientObject
         from kubernetes.dynamic.exceptions import DynamicApiError
     except ImportError as error:
         raise ClusterFileError("api: the controller needs the collection kubernetes.core and the Python package "
                                f"kubernetes: {error}") from None
+    # The client keeps the credentials of an earlier kubeconfig, such as that of the inventory, as its defaults.
+    Configuration.set_default(None)
     try:
         found = get_api_client(**{name: value for name, value in connection.items() if value is not None})
     except DynamicApiError as error:

@@ -317,6 +317,8 @@ argument_specs:
             and C(/tmp/bundle/node-1.ipset-save). They contain the output of the
             commands C(iptables-save), C(ip6tables-save) and C(ipset save). Packet
             counters are ignored.
+          - In nftables mode, it reads C(/tmp/bundle/node-1.nft) with the output
+            of C(nft list ruleset).
           - IPv6 is skipped, with a warning, if its file is missing or empty. A
             module that manages IP sets reports C(not_compared) if their file is
             missing.

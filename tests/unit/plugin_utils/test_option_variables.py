@@ -17,6 +17,7 @@ _TOP = Path(__file__).resolve().parents[3]
 _NODE = {name: value for file in ("kube_nat", "calico_nat")
          for task in yaml.safe_load((_TOP / f"roles/node/tasks/{file}.yml").read_text())
          for name, value in task["vars"].items()}
+_FLEET = yaml.safe_load((_TOP / "playbooks/vars/fleet.yml").read_text())
 
 
 class Task:
@@ -58,7 +59,7 @@ SNAPSHOT = task_of("playbooks/tasks/read_cluster.yml", "cluster_snapshot")
     (MASQ, {}, "pools: the list is empty. Set allow_empty: true",
      "calico_nat_masq_pools: the list is empty. Set calico_nat_masq_allow_empty: true"),
     (SNAPSHOT, {}, "increase max_service_loss_percent (20)", "increase nodenet_max_service_loss_percent (20)"),
-    (SNAPSHOT, SNAPSHOT.get_ds()["vars"], "file: /c was not found", "nodenet_cluster_file: /c was not found"),
+    (SNAPSHOT, _FLEET, "file: /c was not found", "nodenet_cluster_file: /c was not found"),
     (Task("metal.nodenet.floating_ip", {"metal.nodenet.floating_ip": {"node_name": "{{ inventory_hostname }}"}}), {},
      "node_name: 'x y' is not a valid name", "node_name: 'x y' is not a valid name"),
     (Task("metal.nodenet.floating_ip", {"local_action": "metal.nodenet.floating_ip"}), {}, "state: x", "state: x"),

@@ -58,6 +58,7 @@ _REPLACED_TERMS = {
 }
 #: Recorded data and old release notes keep their words. This file lists the terms.
 _KEEP_THEIR_WORDS = ("changelogs/", "tests/conformance/cases/", "tests/conformance/felix/cases/",
+                     "tests/upgrade/releases/", "plugins/module_utils/stored/version_1.py",
                      "tests/unit/project/test_documents.py")
 _TEXT_FILES = (".cfg", ".j2", ".json", ".md", ".py", ".rules", ".service", ".sh", ".toml", ".txt", ".yaml", ".yml")
 

@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.co
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import Source, supported_versions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, PRIMARY
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
     parse_address,
     parse_network,
@@ -48,7 +49,8 @@ def add_cluster(rules: Sequence[Source], objects: Iterable[Any], node_name: str,
     return [
         *(source._replace(options=_complete(source.options, configuration, pod_cidrs)) for source in rules),
         Source(PROXY_CONFIG, configuration),
-        Source("Node object", {}, supported_versions(version, warnings)),
+        # A node without rules must not get the faults of an early patch release because of its kubelet.
+        Source("Node object", {}, [PROXY_VERSIONS[name].minor for name in supported_versions(version, warnings)]),
     ]
 
 

@@ -97,7 +97,9 @@ class PlannedChange(NamedTuple):
                 # Looking up names is faster if equal ones are the same object.
                 names = dict(zip(desired, desired))
                 chains = {names.get(name, name): rules for name, rules in chains.items()}
-            tables[plan.table] = Table(chains, before.policies, desired)
+            # The built-in chains of an empty table exist only after their first rule.
+            created = {edit.parent: "ACCEPT" for edit in plan.edits if edit.parent not in before.chains}
+            tables[plan.table] = Table(chains, {**before.policies, **created}, desired)
         return tables
 
 

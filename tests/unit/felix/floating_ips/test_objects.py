@@ -105,7 +105,8 @@ def test_enabled_false_leaves_only_floating_ips_of_openstack() -> None:
     found, _warnings = read_endpoints(raws, "node1")
     state, warnings = desired_state(found, FloatingIPOptions(enabled=False), IPV4)
     assert rules(state, "cali-fip-dnat") == ["-d 198.51.100.2/32 -j DNAT --to-destination 10.65.0.3"]
-    assert warnings == ["enabled: False ignores 2 floating IPs of ipv4"]
+    assert warnings == ["enabled: False ignores 2 floating IPs of ipv4 (web/k8s, web/odd). To use them, set "
+                        "floatingIPs: Enabled in the FelixConfiguration, or set enabled: true"]
     state, warnings = desired_state(found, FloatingIPOptions(), IPV4)
     assert (len(rules(state, "cali-fip-dnat")), warnings) == (3, [])
 
