@@ -47,6 +47,8 @@ class Lab:
         for number in NUMBERS:
             name, server = f"node{number}", f"server{number}"
             self.nodes[name] = cleanup.enter_context(boot(name, self.network[name], folder, ("/home", "/root", "/tmp")))
+            # The node has its own copy of this directory of the real machine.
+            self.nodes[name].exec("rm", "-rf", "/var/lib/nodenet")
             set_up_node(self.nodes[name], node_address(number), self.home / ".ssh")
             cleanup.enter_context(run_server(self.network[server], server, objects.SERVER_PORT))
             self.proxies[name] = KubeProxy(self.nodes[name], self.api, _MODES[name])

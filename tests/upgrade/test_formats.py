@@ -53,10 +53,11 @@ def keys(value, path=""):
 
 def current_formats(folder):
     record(folder, lambda fleet, playbook: fleet.run(playbook).ok())
+    (folder / "state/other/cache").mkdir(parents=True)
     with node() as one:
         # Only a run without changes is certain to be cached.
         for _run in range(2):
-            one.module(services=[service()], state_dir=str(folder / "state"))
+            one.module(services=[service()], state_dir=str(folder / "state/other"))
     audit = Audit({"node1": Verdict("1.36", (finding("stale", "kube_nat_chains", "stale", ["default/web"]),))})
     (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
     found = {one.name: set() for one in vars(formats).values() if isinstance(one, formats.Format)}
