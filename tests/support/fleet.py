@@ -57,6 +57,9 @@ class Fleet:
     def role(self, name: str, *options: str, tasks_from: str = "main", **variables: Any) -> PlaybookRun:
         """Run a role of the collection on all hosts."""
         task = {"ansible.builtin.include_role": {"name": f"metal.nodenet.{name}", "tasks_from": tasks_from}}
+        if name in ("kube_nat", "calico_nat"):
+            # The default is a directory of this machine.
+            task["vars"] = {f"{name}_state_dir": f"{self.folder}/role-state/{{{{ inventory_hostname }}}}"}
         play = self.folder / f"{name}.yml"
         play.write_text(yaml.safe_dump([{"hosts": "nodes", "gather_facts": False, "tasks": [task]}]))
         return self.run(str(play), *options, **variables)

@@ -12,7 +12,6 @@ import json
 import re
 from collections.abc import Iterator, Sequence
 from contextlib import closing, suppress
-from http.client import HTTPConnection, HTTPException
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.configuration import (
@@ -93,7 +92,7 @@ def _ask(programs: Sequence[OtherProgram]) -> dict[str, str]:
         pages = {}
         with suppress(OSError):
             for path in ("/configz", "/proxyMode", "/metrics"):
-                with suppress(HTTPException):
+                with suppress(LookupError):
                     pages[path] = _get(host, port, path)
         if "/metrics" in pages:
             used = [line for line in pages["/metrics"].splitlines() if _build(line) or _synced(line) or _counter(line)]
@@ -139,10 +138,13 @@ def _configured_address(program: OtherProgram) -> str:
 
 
 def _get(host: str, port: int, path: str) -> str:
-    """Return the body of a successful response. Raises ``OSError`` or ``HTTPException``."""
-    with closing(HTTPConnection(host, port, timeout=_TIMEOUT_SECONDS)) as connection:
+    """Return the body of a response. Raises ``OSError`` without one, and ``LookupError`` if it is no success."""
+    # This import takes long, and nodes without kube-proxy do not need it.
+    from http.client import HTTPConnection, HTTPException
+
+    with closing(HTTPConnection(host, port, timeout=_TIMEOUT_SECONDS)) as connection, suppress(HTTPException):
         connection.request("GET", path)
         response = connection.getresponse()
-        if response.status != 200:
-            raise HTTPException(f"{path}: {response.status}")
-        return response.read(_MAX_BYTES).decode("utf-8", "replace")
+        if response.status == 200:
+            return response.read(_MAX_BYTES).decode("utf-8", "replace")
+    raise LookupError(path)
