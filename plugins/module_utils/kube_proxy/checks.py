@@ -24,7 +24,6 @@ _SHOWN = 3
 _NAME_LENGTH = 253
 
 
-
 def check_ports(ports: Sequence[ServicePort], nodes: Mapping[str, Node], endpoint_nodes: Collection[str],
                 options: ProxyOptions) -> list[str]:
     """Return the warnings of all checks for the service ports of a family."""
