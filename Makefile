@@ -32,11 +32,12 @@ export PYTHONWARNINGS := ignore:DSA is deprecated
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test test-all lint molecule matrix versions lab live record mutations fuzz bench setup clean
+.PHONY: help demo test slow test-all lint molecule matrix versions lab live record mutations fuzz bench setup clean
 
 help:
 	@echo "make demo       Show what the collection does, on a simulated node. 1 minute, needs root"
 	@echo "make test       Run before each change: fast checks and tests, the demo, one scenario. 25 minutes, needs root"
+	@echo "make slow       Run the other static checks, and the slow tests, which include the legacy backend. Needs root"
 	@echo "make test-all   Run all tests and checks: test, all static checks, slow tests, versions. 1 hour, needs root"
 	@echo "make lint       Run all static checks: style, types, documentation, build. 5 minutes"
 	@echo
@@ -66,8 +67,11 @@ test:
 	@$(TOP)/tests/tools/setup.sh test
 	@$(TOP)/tests/tools/check.sh test
 
-test-all: test
+slow:
+	@$(TOP)/tests/tools/setup.sh test
 	@$(TOP)/tests/tools/check.sh slow
+
+test-all: test slow
 	@$(TOP)/tests/tools/versions.sh
 
 lint:
