@@ -37,9 +37,12 @@ IPTABLES_TABLES = ("filter", "nat", "mangle", "raw", "security")
 #: Lines that belong to kube-proxy or Calico.
 OWN = re.compile(r"(?::|-A )(?:KUBE-|cali-)| -[jg] (?:KUBE-|cali-)[A-Za-z0-9-]+$|(?:create|add) cali[46]0")
 #: Chains of a service, a port or an endpoint have a hash in their name.
-SERVICE_CHAIN = re.compile(r"(?m)^:(KUBE-[A-Z]+-[A-Z2-7]{16}) ")
-SERVICE_JUMP = re.compile(r"(?m) -j (KUBE-[A-Z]+-[A-Z2-7]{16})$")
+SERVICE_CHAIN = re.compile(r"(?m)^(?::|\tchain )(KUBE-[A-Z]+-[A-Z2-7]{16}|[a-z]+-[A-Z2-7]{8}-\S+) ")
+SERVICE_JUMP = re.compile(r"\s(?:-j|goto|jump) ([^\s,]+)")
 TABLE = re.compile(r"(?ms)^\*.*?^COMMIT\n")
+PROXY_TABLE = re.compile(r"(?ms)^table ip6? kube-proxy \{$.*?^\}\n")
+#: Clients of a service with session affinity. Packets add them.
+AFFINITY = re.compile(r"(\tset affinity-[^}]*?)\t\telements = \{[^}]*\}\n")
 EMPTY_TABLE = re.compile(r"\*\w+\n(?::[A-Z]+ ACCEPT \n)*COMMIT\n")
 EMPTY_TABLE_WITH_TOOL = re.compile(r"[a-z0-9]+tables-[a-z]+-save\n" + EMPTY_TABLE.pattern)
 
@@ -71,7 +74,8 @@ def native_tables() -> list[str]:
         return []
     tables = [line.split()[1:3] for line in output("nft", "list", "tables")]
     native = sorted(table for table in tables if not (table[0] in ("ip", "ip6") and table[1] in IPTABLES_TABLES))
-    return [line + "\n" for table in native for line in output("nft", "--stateless", "list", "table", *table)]
+    return [AFFINITY.sub(r"\1", "\n".join(output("nft", "--stateless", "list", "table", *table)) + "\n")
+            for table in native]
 
 
 def current_rules() -> str:
@@ -85,7 +89,7 @@ def current_rules() -> str:
 
 def foreign(rules: str) -> str:
     """Return the rules without those of kube-proxy and Calico."""
-    lines = "".join(line for line in rules.splitlines(keepends=True) if not OWN.search(line))
+    lines = "".join(line for line in PROXY_TABLE.sub("", rules).splitlines(keepends=True) if not OWN.search(line))
     return EMPTY_TABLE_WITH_TOOL.sub("", lines)
 
 
@@ -118,7 +122,7 @@ def check_report(mode: str, reported_change: bool) -> None:
 
 def unused_chains(rules: str) -> list[str]:
     """Return the chains of services that no rule in their table jumps to. Exits if there are no such chains at all."""
-    tables = TABLE.findall(rules)
+    tables = TABLE.findall(rules) + PROXY_TABLE.findall(rules)
     if not any(SERVICE_CHAIN.search(table) for table in tables):
         sys.exit("there are no chains of services")
     return [name for table in tables
