@@ -95,7 +95,8 @@ class _KindRecorder:
                     continue
             except (HttpError, ValueError, LookupError, TypeError) as error:
                 may_watch = not (isinstance(error, HttpError) and error.status == 403)
-                self.write(started, LIST)
+                # Until the list has arrived, nothing is known about any moment.
+                self.write(-math.inf, LIST)
             started = time.monotonic()
             try:
                 self._list(server, get)
