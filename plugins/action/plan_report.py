@@ -23,7 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats impor
 from ansible_collections.metal.nodenet.plugins.modules.plan_report import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_files
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import check_replaceable, write_private
+from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, format_audit, read_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import (
     audit_data,
@@ -117,7 +117,7 @@ def _report_audit(audit: Audit, differing: Sequence[Group], about: dict[str, str
     data, paths = audit_data(audit, about), {}
     if dest:
         path = str(dest / "verify.json")
-        check_replaceable(path, AUDIT_REPORT)
+        AUDIT_REPORT.check_replaceable(path)
         paths = {**_write_page(audit_page(audit, differing, about), dest, "verify.html"), "verify_json": path}
         write_private(path, (json.dumps(data, indent=1) + "\n").encode())
     *table, summary = format_audit(audit, display.columns)
@@ -164,7 +164,7 @@ def _write_plan(fleet: Fleet, folder: Path, snapshot: dict[str, Any]) -> dict[st
     """Write the files of a plan, and return their paths as return values of the module."""
     about = _about(snapshot)
     json_path, markdown_path = str(folder / "plan.json"), str(folder / "plan.md")
-    check_replaceable(json_path, PLAN)
+    PLAN.check_replaceable(json_path)
     paths = _write_page(plan_page(fleet, about), folder, "plan.html")
     write_plan(json_path, {"created": about["created"],
                            "snapshot": {key: snapshot.get(key) for key in ("sha256", "source", "path", "services")},

@@ -14,7 +14,7 @@ import os
 import tempfile
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import Format, NewerFormatError, StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import Format, StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import (
     CACHED_RESULT,
     FOLLOW_OPTIONS,
@@ -119,17 +119,7 @@ class StateDir:
 
     def check_version(self, *parts: str) -> None:
         """Raise ``NewerFormatError`` if a newer release wrote a JSON file. Other faults are left to its reader."""
-        # A snapshot has many megabytes. Keys are written in sorted order, so the end usually has the version.
-        end = b',"version":%d}\n' % _format_of(*parts).version
-        with contextlib.suppress(OSError), open(self.file(*parts), "rb") as file:
-            file.seek(-len(end), os.SEEK_END)
-            if file.read() == end:
-                return
-        try:
-            self.read_json(*parts)
-        except StateError as error:
-            if isinstance(error, NewerFormatError):
-                raise
+        _format_of(*parts).check_replaceable(self.file(*parts))
 
     def check_versions(self) -> None:
         """Raise ``NewerFormatError`` if a newer release wrote any file that the node agent needs."""

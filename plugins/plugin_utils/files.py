@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import hashlib
-import json
 import os
 import re
 import tempfile
@@ -14,7 +13,6 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import Format, NewerFormatError, StateError
 
 _snapshot_name = re.compile(r"cluster-([0-9a-f]{64})\.json\.gz").fullmatch
 
@@ -53,13 +51,3 @@ def file_errors(option: str) -> Iterator[None]:
         yield
     except OSError as error:
         raise ClusterFileError(f"{option}: {error.filename or 'a file'}: {error.strerror or error}") from None
-
-
-def check_replaceable(path: str, stored: Format) -> None:
-    """Raise ``NewerFormatError`` if a newer release wrote the JSON file at this path."""
-    try:
-        with open(path, encoding="utf-8") as file:
-            stored.read(json.load(file), path)
-    except (OSError, ValueError, StateError) as error:
-        if isinstance(error, NewerFormatError):
-            raise

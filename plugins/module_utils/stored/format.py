@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import json
+import os
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
@@ -59,3 +61,17 @@ class Format(NamedTuple):
         except (KeyError, IndexError, TypeError, ValueError, AttributeError) as error:
             raise StateError(f"{path} is damaged: {error!r}") from None
         return content
+
+    def check_replaceable(self, path: str) -> None:
+        """Raise ``NewerFormatError`` if a newer release wrote the file. Other faults are left to its reader."""
+        # A snapshot has many megabytes. Keys are written in sorted order, so the end usually has the version.
+        end = f',"{self.key}":{self.version}}}\n'.encode()
+        try:
+            with open(path, "rb") as file:
+                file.seek(max(0, os.path.getsize(path) - len(end)))
+                if file.read() != end:
+                    file.seek(0)
+                    self.read(json.load(file), path)
+        except (OSError, ValueError, RecursionError, StateError) as error:
+            if isinstance(error, NewerFormatError):
+                raise
