@@ -42,6 +42,14 @@ def nft_node() -> Iterator[Node]:
 
 
 @pytest.fixture
+def routing(request):
+    """Let the nodes of a test forward packets to a default gateway."""
+    for one in map(request.getfixturevalue, {"kube_node", "nft_node"}.intersection(request.fixturenames)):
+        one.ip("route", "add", "default", "via", "192.0.2.1")
+        one.exec("sysctl", "-w", "net.ipv4.ip_forward=1", "net.ipv4.conf.all.rp_filter=0")
+
+
+@pytest.fixture
 def tracer() -> Iterator[Tracer]:
     """A node with the interfaces of ``INTERFACES``, connected to a network."""
     with node() as one, node() as network:

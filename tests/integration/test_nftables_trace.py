@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from random import Random
 from typing import Any
@@ -14,8 +15,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table, table_text
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables import as_iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables_steps import NftSteps
 from conformance.cases import all_cases, cluster_for, nft_options_for
 from support.kernel_trace import Tracer
 from support.predicted import FAMILY_NAMES, differences, rule_set
@@ -43,16 +42,17 @@ def test_rules_that_packets_match(tracer: Tracer, case: Any, proxy_version: str,
     tracer.load(family, "")
     one.exec("nft", "-f", "-", text=table_text(NFT_FAMILIES[family], TABLE, table))
     table = parse_table(one.exec("nft", "list", "table", NFT_FAMILIES[family], TABLE))
-    translated = as_iptables(table)
-    text = "\n".join(rule for each in translated.values() for chain in each.chains.values() for rule in chain)
+    text = table_text(NFT_FAMILIES[family], TABLE, table)
+    # The traffic is made from addresses and ports in the syntax of iptables.
+    text += "".join(f" --dport {port}" for port in re.findall(r"(?:tcp|udp|sctp) \. (\d+)", text))
+    text = re.sub(r"\S*-[A-Z2-7]{8}-\S*|comment \"[^\"]*\"", "", text)
     # A node also receives the broadcasts that it sends, and drops packets from such addresses.
     sent = [packet for packet in traffic_for(Random(version), version, text).packets(Random(version), 300)
             if not f"{packet.source} {packet.destination} ".count(".255 ")]
-    if "-m recent" in text:
+    if "update " in text:
         # The trace is that of clients without earlier connections.
         sent = list({packet.source: packet for packet in sent}.values())
     rules = rule_set(one, version)
-    rules = rules.with_tables({**rules.tables, **translated})
-    found = differences(rules, sent, tracer.send(sent), out_interfaces=("eth1", "cali1"),
-                        convert=NftSteps(TABLE, table).convert)
+    rules = rules.with_tables({**rules.tables, TABLE: table})
+    found = differences(rules, sent, tracer.send(sent), out_interfaces=("eth1", "cali1"))
     assert not found, "\n".join(found)

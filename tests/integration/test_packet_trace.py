@@ -8,6 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.modules import packet_trace
 from support.agent import Agent
 from support.builders import endpoint_slice, service
@@ -15,6 +16,7 @@ from support.node import LOCK, Node
 
 OPTIONS = {"node_name": "node-1", "layout": "1.36", "detect_local": {"cidrs": ["10.244.0.0/16"]}}
 WEB = {"destination": "10.96.0.10", "destination_port": 80}
+pytestmark = pytest.mark.usefixtures("routing")
 
 
 def cluster(*pods: str, **spec: Any) -> dict[str, Any]:
@@ -94,13 +96,13 @@ def test_saved_rules(kube_node: Node, nft_node: Node, tmp_path: Path) -> None:
     assert found == ["100 %: translated to 10.244.1.5:8080, masqueraded as the address of this node"]
 
 
-def test_other_nftables_tables_are_named_if_packets_meet_their_rules(nft_node: Node) -> None:
-    nft_node.exec("nft", "add table inet filter; add chain inet filter other; add table ip6 six;"
-                         "add chain ip6 six input { type filter hook input priority 0; }")
-    assert trace(nft_node)["notes"] == []
-    nft_node.exec("nft", "add chain inet filter input { type filter hook input priority 0; }")
-    assert trace(nft_node)["notes"] == [
-        "Packets also meet rules in nftables tables, which are not evaluated: inet filter"]
+@pytest.mark.parametrize("table", ["inet filter", "ip filter", "ip own"])
+def test_all_nftables_tables_are_evaluated(nft_node: Node, table: str) -> None:
+    assert summary(nft_node) == ["100 %: not translated, sent on to 10.96.0.10:80 via 192.0.2.1, source address kept"]
+    nft_node.exec("nft", f"add table {table}; add chain {table} c {{ type filter hook forward priority 5; }};"
+                         f"add rule {table} c tcp sport 80 reject")
+    (end,) = trace(nft_node, source="10.244.3.3", source_port=40000)["ends"]
+    assert end["cause"]["text"] == f"replies are rejected by the rule `tcp sport 80 reject` in chain c of table {table}"
 
 
 def test_nftables_mode(nft_agent: Agent) -> None:
@@ -164,10 +166,10 @@ def test_saved_rules_of_two_nodes_are_compared(nft_agent: Agent, kube_node: Node
     assert "does not exist" in nft_agent.run("compare", one, "/nonexistent/node").stderr
 
 
-def test_a_set_with_exceptions_is_not_guessed(nft_node: Node) -> None:
+def test_a_set_with_exceptions(nft_node: Node) -> None:
     nft_node.exec("ipset", "restore", text="create clients hash:net\nadd clients 10.0.0.0/8\n"
                                            "add clients 10.9.0.0/16 nomatch\ncreate all hash:net\nadd all 10.0.0.0/8\n")
-    for name, branches in (("clients", 2), ("all", 1)):
+    for name, works in (("clients", True), ("all", False)):
         nft_node.iptables("-I", "FORWARD", "-m", "set", "--match-set", name, "src", "-j", "DROP")
-        assert len(trace(nft_node, source="10.9.1.1", destination="198.51.100.1")["ends"]) == branches
+        assert [end["works"] for end in trace(nft_node, source="10.9.1.1", destination="192.0.2.7")["ends"]] == [works]
         nft_node.iptables("-F", "FORWARD")

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from itertools import zip_longest
 from typing import Any
 
@@ -14,12 +14,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ips
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import number, parse_address
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.conditions import protocol_number
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.packets import STATES, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.path import End, trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import contains, interface_names, single, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.targets import ACCEPT
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, trace
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import STATES, Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    contains,
+    interface_names,
+    single,
+    union,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables_conditions import protocol_number
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables_targets import ACCEPT
 
 from support.kernel_trace import Packet, Way, inside
 from support.node import Node
@@ -52,19 +57,16 @@ def packets_of(packet: Packet, state: str = "NEW", out_interfaces: Sequence[str]
 
 
 def differences(rules: RuleSet, packets: Sequence[Packet], ways: Sequence[Way],
-                states: Sequence[str] = (), out_interfaces: Sequence[str] = ("eth1",),
-                convert: Callable[[End], End] = lambda end: end) -> list[str]:
+                states: Sequence[str] = (), out_interfaces: Sequence[str] = ("eth1",)) -> list[str]:
     """Return a description of each packet that the kernel treated in no predicted way.
 
     Arguments:
         states: the state of each packet's connection, if they are not all new
         out_interfaces: those that lead to other hosts
-        convert: returns a predicted end with steps that have the names of the kernel
     """
     found = []
     for packet, way, state in zip_longest(packets, ways, states, fillvalue="NEW"):
-        ends = list(map(convert, trace(rules, packets_of(packet, state, out_interfaces), from_node=not packet.interface,
-                                       record=True)))
+        ends = trace(rules, packets_of(packet, state, out_interfaces), from_node=not packet.interface, record=True)
         problems = [_difference(rules, packet, way, end) for end in ends]
         if not ends or all(problems):
             # Show the most similar one.
@@ -75,7 +77,7 @@ def differences(rules: RuleSet, packets: Sequence[Packet], ways: Sequence[Way],
 def _difference(rules: RuleSet, packet: Packet, way: Way, end: End) -> tuple[int, str] | None:
     """Return the number of equal steps and the first difference. None if all is equal."""
     # iptables-save prints all built-in chains of a table, but the kernel calls only those that exist.
-    predicted, met = ([step for step in found if step[0] not in rules.tables or rules.tables[step[0]].chains[step[1]]]
+    predicted, met = ([step for step in found if step[0] not in rules.iptables or rules.tables[step[0]].chains[step[1]]]
                       for found in (steps(end), way.steps))
     for index, (one, other) in enumerate(zip([*predicted, None], [*met, None])):
         if one != other:
@@ -117,6 +119,6 @@ def _text(rules: RuleSet, step: tuple[str, str, int] | None) -> str:
     if step is None:
         return "end"
     table, chain, position = step
-    if table not in rules.tables:
+    if table not in rules.iptables:
         return f"{table} {chain} {position}"
     return f"{table} {chain} {position} " + (rules.tables[table].chains[chain][position - 1] if position else "policy")

@@ -157,3 +157,6 @@ class CurrentSet(NamedTuple):
     references: int = 0
     #: The error if the ``ipset`` tool is too old to read this set. The other fields are then meaningless.
     unreadable: str = ""
+    #: The members with the flag ``nomatch``, and the set's option ``netmask``. Only traces use them.
+    exceptions: Sequence[str] = ()
+    netmask: int = 0

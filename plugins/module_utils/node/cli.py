@@ -54,9 +54,13 @@ def _parser() -> argparse.ArgumentParser:
     trace = commands.add_parser("trace", help="print the rules that a packet meets, and where it arrives")
     trace.add_argument("destination", help="address or network")
     trace.add_argument("destination_port", type=int, nargs="?", help="default: any port")
-    trace.add_argument("--source", help="address or network; default: any other host or pod")
+    trace.add_argument("--source", help="address, network, or the word node; default: any other host or pod")
+    trace.add_argument("--source-port", type=int, help="default: any port")
     trace.add_argument("--protocol", default="tcp", help="default: %(default)s")
-    trace.add_argument("--in-interface", help="default: any interface")
+    trace.add_argument("--in-interface", help="default: that of the route to the source, otherwise any")
+    trace.add_argument("--out-interface", help="default: that of the route, otherwise any")
+    trace.add_argument("--address", action="append", dest="node_addresses", metavar="ADDRESS",
+                       help="address of the node whose rules were saved; can be repeated")
     trace.add_argument("--saves", help="path of saved rules without suffix, such as /tmp/node-1 for "
                                        "/tmp/node-1.iptables-save")
     compare = commands.add_parser("compare", help="print which connections two sets of saved rules treat differently")
@@ -76,15 +80,11 @@ def _run(options: argparse.Namespace) -> bool:
         sys.stdout.write(json.dumps(status(state_dir), indent=2, sort_keys=True) + "\n")
         return True
     if options.command == "trace":
-        from ansible_collections.metal.nodenet.plugins.module_utils.node.packet_trace import (
-            trace_arguments,
-            trace_packet,
-        )
-
-        defaults = {name: spec.get("default") for name, spec in trace_arguments().items()}
-        given = {name: value for name, value in vars(options).items() if name in defaults}
-        result = trace_packet({**defaults, **given})
-        sys.stdout.write("\n".join([*result["notes"], *result["summary"], "", *result["tree"]]) + "\n")
+        from ansible_collections.metal.nodenet.plugins.module_utils.node.packet_trace import trace_packet
+        result = trace_packet(vars(options))
+        causes = dict.fromkeys(line for end in result["ends"] if end["cause"]
+                               for line in (f"Cause: {end['cause']['text']}", f"Fix: {end['cause']['fix']}"))
+        sys.stdout.write("\n".join([*result["summary"], *causes, *result["notes"], "", *result["tree"]]) + "\n")
         return True
     if options.command == "compare":
         from ansible_collections.metal.nodenet.plugins.module_utils.node.compare_saves import compare_saves

@@ -9,15 +9,16 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.all_rules import read_all_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import port_name_in
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import known_addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import service_in
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE, service_in
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.node.all_rules import read_all_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import RulesChange, traffic_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange, traffic_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 
 _set_names = re.compile(r"--match-set (\S+)").findall
 
@@ -36,10 +37,9 @@ def compare_saves(before: str, after: str, node_addresses: Sequence[str] = ()) -
     nodes = SavedState(before), SavedState(after)
     for family in FAMILIES:
         try:
-            found = [read_all_rules(node, family, node_addresses) for node in nodes]
-            old, new = (one.combined for one in found)
-            changes.append(RulesChange(old, new, _changed_sets(old, new), known_addresses(
-                (), family, [one.table for one in found if one.table is not None])))
+            old, new = (read_all_rules(node, family, node_addresses)[0] for node in nodes)
+            tables = [table for table in (old.tables.get(TABLE), new.tables.get(TABLE)) if isinstance(table, NftTable)]
+            changes.append(RulesChange(old, new, _changed_sets(old, new), known_addresses((), family, tables)))
         except BackendError as error:
             if family == IPV4 or not error.missing:
                 raise
@@ -48,6 +48,6 @@ def compare_saves(before: str, after: str, node_addresses: Sequence[str] = ()) -
 
 def _changed_sets(before: RuleSet, after: RuleSet) -> list[str]:
     """Return the names of the ipsets that rules use and that differ."""
-    names = {name for rules in (before, after) for table in rules.tables.values() for chain in table.chains.values()
+    names = {name for rules in (before, after) for table in rules.iptables.values() for chain in table.chains.values()
              for rule in chain for name in _set_names(rule)}
     return [name for name in sorted(names) if before.find_set(name) != after.find_set(name)]

@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import local_sources
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import TCP_BE_LIBERAL
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import read_earlier_runs
 from ansible_collections.metal.nodenet.plugins.module_utils.node.modules import MODULES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
@@ -95,4 +94,4 @@ def _capture(node: NodeState) -> dict[str, Any]:
     ask_proxy(node)
     local_sources(node)
     node.sysctl(TCP_BE_LIBERAL)
-    return capture(node, [TABLE])
+    return capture(node)

@@ -8,25 +8,51 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.all_rules import missing_parts, read_all_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable, short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import filtering_nft_tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import list_flows
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
-from ansible_collections.metal.nodenet.plugins.module_utils.node.all_rules import AllRules, read_all_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables_steps import NftSteps
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.packets import STATES, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.path import trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import ANY, interface_names, intersect, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.steps import end_data
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.tree import trace_summary, trace_tree
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.values import network_ranges, protocol_number
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
+    arrival_interface,
+    connect,
+    sender,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import TCP
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.actions import (
+    translate_destination,
+    translate_source,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import TraceLimitError
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
+    ESTABLISHED,
+    NEW,
+    STATES,
+    Branch,
+    Packets,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
+    interface_names,
+    only,
+    single,
+    subtract,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, protocol_number
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.ends import Ending, end_data, trace_summary
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.tree import trace_tree
+
+#: The value of ``source`` for a process on the node.
+_THIS_NODE = "node"
+_MOST_ENDS = 4000
 
 
 def trace_arguments() -> dict[str, dict[str, Any]]:
@@ -48,24 +74,62 @@ def trace_arguments() -> dict[str, dict[str, Any]]:
 
 def trace_packet(params: Mapping[str, Any]) -> dict[str, Any]:
     """Return the module's result. Raises ``NetfilterError`` and ``ValueError``."""
+    return trace_state(SavedState(params["saves"]) if params.get("saves") else KernelState(), params)
+
+
+def trace_state(node: NodeState, params: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the module's result for any node state. Missing parameters get their defaults."""
+    params = {name: params.get(name, spec.get("default")) for name, spec in trace_arguments().items()}
+    for address in params["node_addresses"] or ():
+        if family_of(address) is None:
+            raise NetfilterError(f"node_addresses: {short_repr(address)} is not an address")
     family = family_of(params["destination"].partition("/")[0])
     if family is None:
         raise NetfilterError(f"destination: {short_repr(params['destination'])} is not an address")
-    found, notes = _read_rules(family, params)
-    rules = found.combined
+    rules, notes = read_all_rules(node, family, params["node_addresses"] or ())
+    rules = _with_rendered_state(rules, dict((params["rendered"] or {}).get(family, {})))
+    notes += missing_parts(node, rules)
     packets = _packets(params, family)
-    from_node = params["source"] is not None and intersect(packets.source, rules.local) == packets.source
-    ends = trace(rules, packets, from_node, record=True)
-    if found.table is not None:
-        ends = list(map(NftSteps(TABLE, found.table).convert, ends))
-    return {"changed": False, "notes": notes, "summary": trace_summary(rules, ends), "tree": trace_tree(rules, ends),
-            "ends": [end_data(rules, end) for end in ends]}
+    if params["source"] == _THIS_NODE:
+        packets = packets._replace(source=sender(rules, packets.destination))
+    from_node = not subtract(packets.source, rules.local)
+    if not from_node:
+        source = subtract(packets.source, rules.received) or packets.source
+        packets = packets._replace(source=source, in_interface=(
+            packets.in_interface if params["in_interface"] else arrival_interface(rules, source)))
+    first = _in_existing_flow(rules, packets) if node.is_live else Branch(packets)
+    if first.request:
+        notes.append("The packet belongs to an existing flow, so it is translated as before, whatever the rules say")
+    exchanges = connect(rules, first, from_node, all_steps=True)
+    if len(exchanges) > _MOST_ENDS:
+        raise TraceLimitError(f"{_MOST_ENDS} ends")
+    endings = [Ending.of(rules, one, packets) for one in exchanges]
+    return {"changed": False, "notes": notes, "summary": list(map(printable, trace_summary(rules, endings))),
+            "tree": trace_tree(rules, endings), "ends": [end_data(rules, one) for one in exchanges]}
+
+
+def _in_existing_flow(rules: RuleSet, packets: Packets) -> Branch:
+    """Return a single packet with the flow that it belongs to. A new TCP connection belongs to none."""
+    fields = (packets.source, packets.source_port, packets.destination, packets.destination_port)
+    if None in map(only, fields) or packets.state not in (ESTABLISHED, NEW if packets.protocol != TCP else ()):
+        return Branch(packets)
+    for flow in list_flows(rules.family, packets.source_port[0].to_bytes(2, "big")):
+        client, frontend, server, seen = ((network_ranges(address), single(port)) for address, port in (
+            flow.source, flow.destination, flow.reply_source, flow.reply_destination))
+        if (*client, *frontend) == fields and single(flow.protocol) == packets.protocol:
+            request = Branch(packets._replace(state=NEW))
+            if server != frontend:
+                request = translate_destination(request, *server)[0].branch
+            if seen != client:
+                request = translate_source(request, flow.reply_destination[0], *seen, random=False)[0].branch
+            return Branch(packets._replace(state=ESTABLISHED if flow.answered else NEW), request=request)
+    return Branch(packets)
 
 
 def _packets(params: Mapping[str, Any], family: str) -> Packets:
     def addresses(name: str) -> Any:
         text = params[name]
-        if text is None:
+        if text in (None, _THIS_NODE):
             return ANY
         if family_of(text.partition("/")[0]) != family:
             raise NetfilterError(f"{name}: {short_repr(text)} is not an {family} address or network")
@@ -86,21 +150,9 @@ def _packets(params: Mapping[str, Any], family: str) -> Packets:
         state=single(STATES[params["connection_state"].upper()]))
 
 
-def _read_rules(family: str, params: Mapping[str, Any]) -> tuple[AllRules, list[str]]:
-    """Return the rules, and notes about rules that the trace does not know."""
-    notes: list[str] = []
-    if params["saves"]:
-        rules, table = read_all_rules(SavedState(params["saves"]), family, params["node_addresses"] or ())
-    else:
-        rules, table = read_all_rules(KernelState(), family)
-        known = {f"{NFT_FAMILIES[family]} {name}" for name in (*rules.tables, TABLE)}
-        others = [name for name in filtering_nft_tables(family) if name not in known]
-        if others:
-            notes.append(f"Packets also meet rules in nftables tables, which are not evaluated: {', '.join(others)}")
-    rendered = dict((params["rendered"] or {}).get(family, {}))
-    if TABLE in rendered:
-        table = parse_table(rendered.pop(TABLE))
-    return AllRules(rules.with_tables(_with_rendered(rules.tables, rendered)), table), notes
+def _with_rendered_state(rules: RuleSet, rendered: dict[str, str]) -> RuleSet:
+    table = {TABLE: parse_table(rendered.pop(TABLE))} if TABLE in rendered else {}
+    return rules.with_tables({**rules.tables, **_with_rendered(rules.iptables, rendered), **table})
 
 
 def _with_rendered(tables: Mapping[str, Table], rendered: Mapping[str, str]) -> dict[str, Table]:

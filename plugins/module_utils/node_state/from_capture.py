@@ -5,11 +5,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Mapping
+from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
+    BackendError,
+    FlowError,
+    NetfilterError,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import IptablesTools
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables, base_name
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
@@ -17,8 +22,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 
-def capture(node: NodeState, tables: Collection[str]) -> dict[str, Any]:
-    """Return all rules and sets of a node, these nftables tables, and the facts that were read so far."""
+def capture(node: NodeState) -> dict[str, Any]:
+    """Return all rules, sets, routes and UDP flows of a node, and the facts that were read so far."""
     def iptables(family: str) -> dict[str, Any]:
         tools, dumps = node.tools(family), node.dumps(family)
         return {"default": tools.default, "backends": {
@@ -29,8 +34,11 @@ def capture(node: NodeState, tables: Collection[str]) -> dict[str, Any]:
         name: {**one._asdict(), "members": sorted(one.members)} for name, one in node.all_sets().items()}}
     for family in node.families(include_disabled=True):
         readers[family] = partial(iptables, family)
-        readers.update({f"{family} {name}": partial(node.table_text, family, name)
-                        for name in tables if name in node.table_names()})
+        with suppress(NetfilterError):
+            readers.update({f"{kind} {name}": partial(node.table_text, kind, name)
+                            for kind, name in node.native_tables(family)})
+        with suppress(FlowError):
+            node.udp_flows(family)
     parts, errors = {}, {}
     for name, read in readers.items():
         try:
@@ -39,7 +47,7 @@ def capture(node: NodeState, tables: Collection[str]) -> dict[str, Any]:
             # This matters only to a comparison that needs the part.
             errors[name] = [str(error), isinstance(error, BackendError) and error.missing]
     for fact in (node.hostname, node.families, node.addresses, node.local_routes, partial(node.local_routes, True),
-                 node.interfaces, partial(node.programs, ())):
+                 node.interfaces, node.network, node.all_tables, partial(node.programs, ())):
         fact()
     return {"parts": parts, "errors": errors, "facts": node.facts, "notes": node.notes}
 

@@ -17,7 +17,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.sav
     saved_sets,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 
@@ -30,10 +29,10 @@ class SavedState(NodeState):
         self._path = path
         self.facts["hostname"] = os.path.basename(path)
 
-    def table_names(self) -> list[str]:
-        """Return the names of all nftables tables; none without their file."""
+    def all_tables(self) -> list[str]:
+        """Return family and name of all nftables tables; none without their file."""
         try:
-            return sorted({name.partition(" ")[2] for name in self._listings()})
+            return list(self._listings())
         except BackendError:
             return []
 
@@ -47,4 +46,4 @@ class SavedState(NodeState):
         return saved_sets(self._path)
 
     def _list_table(self, family: str, name: str) -> str | None:
-        return self._listings().get(f"{NFT_FAMILIES[family]} {name}")
+        return self._listings().get(f"{family} {name}")

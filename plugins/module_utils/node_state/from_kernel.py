@@ -22,7 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ips
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import process_in_container
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
@@ -69,7 +69,7 @@ class KernelState(NodeState):
 
     def _list_table(self, family: str, name: str) -> str | None:
         self.generation()
-        return Nft().list_table(NFT_FAMILIES[family], name)
+        return Nft().list_table(family, name)
 
     def _backends(self, tools: IptablesTools, requested: str) -> Sequence[str]:
         return self._assumed.get(tools.family) or backends_to_read(tools, requested)

@@ -20,7 +20,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
     node_families,
     select_rules,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import udp_destinations
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import LocalRoute
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import nft_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
     FELIX_PROGRAMS,
@@ -28,12 +30,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
     OtherProgram,
     running_programs,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import LINK_SYSCTLS, read_network
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
 
 _Value = TypeVar("_Value")
+_NETWORK_SYSCTLS = (
+    *(f"net.ipv4.conf.all.{name}" for name in LINK_SYSCTLS), "net.ipv6.conf.all.forwarding",
+    "net.bridge.bridge-nf-call-iptables", "net.bridge.bridge-nf-call-ip6tables",
+    "net.netfilter.nf_conntrack_count", "net.netfilter.nf_conntrack_max")
 
 
 class NodeState:
@@ -109,10 +116,25 @@ class NodeState:
 
     def table_names(self) -> list[str]:
         """Return the names of all nftables tables."""
+        return sorted({one.partition(" ")[2] for one in self.all_tables()})
+
+    def all_tables(self) -> list[str]:
+        """Return family and name of all nftables tables, such as ``inet firewalld``."""
         return self.fact("nftables tables", nft_tables, [])
 
+    def native_tables(self, family: str) -> list[tuple[str, str]]:
+        """Return family and name of the nftables tables that packets meet, except those that iptables shows."""
+        try:
+            shown = {name for backend, dump in self.dumps(family).items() if backend == NFT or not self.network()
+                     for name in dump.tables if not any(f"`{name}'" in text for text in dump.notices)}
+        except BackendError:
+            shown = set()
+        return [(kind, name) for kind, _blank, name in (one.partition(" ") for one in self.all_tables())
+                if kind in ("inet", "netdev", "bridge") or (kind == NFT_FAMILIES[family] and name not in shown)]
+
     def table_text(self, family: str, name: str) -> str | None:
-        """Return the listing of an nftables table; None if it does not exist."""
+        """Return the listing of an nftables table; None if it does not exist. ``family``: ours or that of nft."""
+        family = NFT_FAMILIES.get(family, family)
         return self._once(("listing", family, name), lambda: self._list_table(family, name))
 
     def table(self, family: str, name: str) -> NftTable | None:
@@ -121,7 +143,7 @@ class NodeState:
             text = self.table_text(family, name)
             return None if text is None else parse_table(text)
 
-        return self._once(("table", family, name), parse)
+        return self._once(("table", NFT_FAMILIES.get(family, family), name), parse)
 
     def generation(self) -> int | None:
         """Return the generation of nftables from before the first table was read; None if it is unknown."""
@@ -157,6 +179,15 @@ class NodeState:
     def interfaces(self) -> list[str]:
         """Return the names of all interfaces."""
         return self.fact("interfaces", lambda: sorted(interfaces.interfaces()), [])
+
+    def network(self) -> dict[str, Any]:
+        """Return the result of ``read_network`` with the ``sysctls`` that concern all links; empty if it is unknown."""
+        return self.fact("network", lambda: {**read_network(), "sysctls": {
+            name: _read_sysctl(name.replace(".", "/")) for name in _NETWORK_SYSCTLS}}, {})
+
+    def udp_flows(self, family: str) -> list[tuple[str, int, str, int, bool]]:
+        """Return the result of ``udp_destinations``."""
+        return self.fact(f"{family} flows", partial(udp_destinations, family), [])
 
     def sysctl(self, name: str) -> str:
         """Return the value of a sysctl such as ``net/ipv4/ip_forward``; empty if it is unknown."""

@@ -13,7 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import RulesChange
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
 
 _NONE = {"added": 0, "changed": 0, "removed": 0}
 

@@ -13,7 +13,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
 
 
 def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = ()) -> RuleSet:

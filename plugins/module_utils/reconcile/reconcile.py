@@ -27,7 +27,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_clean
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import check_traffic
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import traffic_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import traffic_of
 
 
 def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]], context: RunContext,

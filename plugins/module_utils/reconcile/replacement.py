@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context im
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import DataplanePlan, PlanSummary
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import RulesChange
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
 
 
 class Replacement:

@@ -14,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import BACKENDS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.effects import EFFECTS
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effects import EFFECTS
 
 STATES = ("present", "absent", "rendered", "gathered")
 

@@ -10,13 +10,13 @@ from collections.abc import Callable, Iterable, Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import (
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import (
     KnownAddresses,
     RulesChange,
     traffic_of,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.values import network_ranges
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import union
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
 
 #: No limit for the number of destinations.
 _ALL = sys.maxsize

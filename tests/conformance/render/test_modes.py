@@ -11,7 +11,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_p
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
 from conformance.cases import Case, all_cases, cluster_for, local_addresses, nft_options_for
 
 #: Early filter chains drop some connections of the node that iptables mode delivers.

@@ -21,8 +21,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import plan_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import meanings
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables import as_iptables
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
 from conformance.cases import Case, all_cases, cluster_for, nft_options_for
 from conformance.saved_rules import used_objects
 from support.builders import VERSIONS
@@ -58,10 +59,10 @@ def test_a_trace_can_evaluate_the_rules_of_all_versions(case: Case) -> None:
         for family, service_cidr in (("ipv4", "10.96.0.0/16"), ("ipv6", "fd00:96::/112")):
             table, _warnings = desired_table(cluster_for(case, version), nft_options_for(case, version), family,
                                              [service_cidr])
-            for translated in as_iptables(table).values():
-                for rule in {rule for rules in translated.chains.values() for rule in rules}:
-                    # This raises an exception for a rule that kept its text.
-                    assert meanings(rule, family)
+            model = RuleSet(family, {"kube-proxy": table}, Addresses.of(family, {})).models["kube-proxy"]
+            for rule in {rule for rules in model.chains.values() for rule in rules}:
+                verdicts = model.compiled(rule)[0].run(Branch(Packets(state=NEW)))
+                assert not [one for one in verdicts if one.name == "UNKNOWN" or one.branch.assumptions], rule
 
 
 @pytest.mark.parametrize(("case", "version", "second", "family"), _CASES)

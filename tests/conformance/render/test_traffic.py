@@ -24,10 +24,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import plan_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables import as_iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables_changes import changed_part
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import RulesChange, traffic_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.nftables_changes import changed_part
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange, traffic_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
 from conformance.cases import NFT_VERSION, Case, all_cases, cluster_for, nft_options_for
 
 #: These have hundreds of services or endpoints.
@@ -72,7 +71,7 @@ def test_both_modes_deliver_the_same_connections(case: Case, family: str) -> Non
     cluster, options = cluster_for(case, NFT_VERSION), _options(case)
     table = desired_table(cluster, options, family)[0]
     rules = RuleSet(family, _tables(desired_state(cluster, options, family)[0]), _addresses(case, family))
-    traffic = traffic_of([RulesChange(rules, rules.with_tables(as_iptables(table)), (),
+    traffic = traffic_of([RulesChange(rules, rules.with_tables({"kube-proxy": table}), (),
                                       known_addresses((), family, [table]))], port_name_in)
     assert [one["text"] for one in traffic["changes"]
             if _delivers(one) and not one["destination"].startswith(("127.", "localhost"))] == []
@@ -88,7 +87,7 @@ def test_a_part_of_the_table_is_sufficient_for_a_comparison(case: Case, family: 
     addresses = _addresses(case, family)
 
     def traffic(tables: Sequence[NftTable]) -> dict[str, Any]:
-        old, new = (RuleSet(family, as_iptables(table), addresses) for table in tables)
+        old, new = (RuleSet(family, {"kube-proxy": table}, addresses) for table in tables)
         return traffic_of([RulesChange(old, new, (), known_addresses((), family, tables))], service_in)
 
     part = changed_part(plan_table(before, after, is_of_service), addresses.local)

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Table
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.packets import Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.path import trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import interface_names, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import interface_names, single
 from support.kernel_trace import Packet
 from support.predicted import packets_of
 
@@ -96,7 +96,7 @@ def verdicts(rule: str, packets: Packets, chain: str = "FORWARD", table: str = "
     ("-m conntrack ! --ctorigdst 10.244.0.0/16", _TCP, NO),
     ("-m conntrack --ctorigdstport 80 --ctproto 6", _TCP, YES),
     ("-m conntrack --ctorigdstport 81", _TCP, NO),
-    ("-m conntrack --ctdir ORIGINAL", _TCP, ASSUMED),
+    ("-m conntrack --ctdir ORIGINAL", _TCP, YES),
     ("-m mark --mark 0x0/0x1", _TCP, YES),
     ("-m mark --mark 0x1", _TCP, NO),
     ("-m connmark ! --mark 0x1", _TCP, YES),
@@ -124,7 +124,7 @@ def verdicts(rule: str, packets: Packets, chain: str = "FORWARD", table: str = "
     ("-m set --match-set pairs dst,src", _TCP, NO),
     ("-m set --match-set ports dst", _TCP, YES),
     ("-m set --match-set ports dst", _PING, NO),
-    ("-m set --match-set sets src", _TCP, ASSUMED),
+    ("-m set --match-set sets src", _TCP, YES),
     ("-m set --match-set icmp dst,dst", _TCP, ASSUMED),
     ("-m set --match-set missing src", _TCP, ASSUMED),
     ("-m set --match-set broken src", _TCP, ASSUMED),

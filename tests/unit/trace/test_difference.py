@@ -9,14 +9,17 @@ from itertools import product
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, Table
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.classes import Shares
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.difference import TrafficChange, compare_traffic
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.packets import STATES, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.path import trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import intersect, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.targets import ACCEPT
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.values import network_ranges
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classes import Shares
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.difference import (
+    TrafficChange,
+    compare_traffic,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import STATES, Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect, single
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables_targets import ACCEPT
 from hypothesis import given
 from hypothesis import strategies as st
 

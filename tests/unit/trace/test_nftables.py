@@ -1,13 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Rules of nftables are translated for a trace. Rules that cannot be translated are not guessed."""
+"""Which packets the rules of nftables match, and what they do. What is not known is not guessed."""
 
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, Table
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
     MAP,
     SET,
@@ -15,11 +14,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
     NftSet,
     NftTable,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables import as_iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.path import End, trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import contains
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.values import network_ranges
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, trace
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
 from support.kernel_trace import Packet
 from support.predicted import packets_of
 
@@ -32,10 +30,10 @@ _SETS = {
 }
 
 
-def tables(*rules: str, hook: str = _FORWARD, policy: str = "accept") -> dict[str, Table]:
-    return as_iptables(NftTable(_SETS, {
+def tables(*rules: str, hook: str = _FORWARD, policy: str = "accept") -> dict[str, NftTable]:
+    return {"ip test": NftTable(_SETS, {
         "base": NftChain((f"type {hook}; policy {policy};",), rules),
-        "chosen": NftChain((), ("ip saddr 192.0.2.0/24 return", "drop"))}))
+        "chosen": NftChain((), ("ip saddr 192.0.2.0/24 return", "drop"))})}
 
 
 def ends(packet: Packet, *rules: str, **options: str) -> list[End]:
@@ -86,25 +84,24 @@ def test_a_policy() -> None:
     assert [end.verdict for end in ends(_CLIENT, "ip daddr 10.96.0.11 accept", policy="drop")] == ["DROP"]
 
 
-@pytest.mark.parametrize("rule", [
-    "ip ttl 3 drop",
-    "ip daddr 10.96.0.10 queue to 0",
-    "ip saddr 203.0.113.5 meta mark set 0x1 drop",
-    "ip daddr @missing drop",
-    "ip saddr 203.0.113.5 ip saddr 203.0.113.6 drop",
-    "meta mark set meta mark | 0x00004000 ip saddr 203.0.113.6 drop",
-    "meta mark set meta mark | 0x00004000 return",
-    "numgen random mod 3 vmap { 0 : drop, 1 : accept }",
+@pytest.mark.parametrize(("rule", "expected"), [
+    ("ip ttl 3 drop", {"DROP", "ACCEPT"}),
+    ("ip ttl 3 tcp dport 81 drop", {"ACCEPT"}),
+    ("ip daddr 10.96.0.10 queue to 0", {"UNKNOWN"}),
+    ("ip saddr 203.0.113.5 meta mark set 0x1 drop", {"DROP"}),
+    ("ip daddr @missing drop", {"UNKNOWN", "ACCEPT"}),
+    ("ip saddr 203.0.113.5 ip saddr 203.0.113.6 drop", {"ACCEPT"}),
+    ("meta mark set meta mark | 0x00004000 ip saddr 203.0.113.6 drop", {"ACCEPT"}),
+    ("numgen random mod 3 vmap { 0 : drop, 1 : accept }", {"DROP", "ACCEPT"}),
 ])
-def test_a_rule_that_cannot_be_translated(rule: str) -> None:
-    found = ends(_CLIENT, rule)
-    assert {end.verdict for end in found} == {"UNKNOWN", "ACCEPT"}
-    assert {end.branch.assumptions for end in found} == {((rule, True),), ((rule, False),)}
+def test_only_what_is_unknown_stays_open(rule: str, expected: set[str]) -> None:
+    assert verdicts(rule) == expected
 
 
-def test_a_base_chain_without_equivalent() -> None:
-    with pytest.raises(NetfilterError, match="the chain base of nftables cannot be evaluated: type filter hook i"):
-        tables("accept", hook="filter hook ingress priority 0")
+@pytest.mark.parametrize(("device", "verdict"), [("eth0", "DROP"), ("eth1", "ACCEPT")])
+def test_a_chain_of_one_interface(device: str, verdict: str) -> None:
+    (end,) = ends(_CLIENT, "drop", hook=f'filter hook ingress device "{device}" priority raw - 5')
+    assert end.verdict == verdict
 
 
 def test_translated_destinations() -> None:

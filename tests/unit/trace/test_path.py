@@ -13,9 +13,9 @@ from collections.abc import Mapping, Sequence
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.path import End, trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import ANY, contains, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, trace
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, contains, single
 from support.kernel_trace import Packet
 from support.predicted import packets_of, steps
 from support.random_rules import HOOKS

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import (
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     ANY,
     NONE,
     Ranges,

@@ -10,10 +10,11 @@ from random import Random
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import parse_save
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.packets import ICMP_TYPE, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.path import End, trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import ANY, intersect
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, trace
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import limits
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import ICMP_TYPE, Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, intersect
 from support.kernel_trace import Packet
 from support.predicted import packets_of, steps
 from support.random_rules import INTERFACES, SETS, Rules, traffic
@@ -41,7 +42,9 @@ def matched(rules: RuleSet, end: End) -> str:
 
 @pytest.mark.parametrize("version", [4, 6])
 @pytest.mark.parametrize("seed", range(5))
-def test_random_rules(version: int, seed: int) -> None:
+def test_random_rules(version: int, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:
+    # A merged branch has the steps of only one of its parts.
+    monkeypatch.setattr(limits, "_MERGED_FROM", limits.MOST_BRANCHES)
     pick = Random(seed * 10 + version)
     addresses = {name: [text.split("/")[0] for text in texts if (":" in text) == (version == 6)]
                  for name, texts in INTERFACES.items()}

@@ -16,9 +16,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.observers import effective_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import address_set
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import known_pods
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import Ranges, single, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import KnownAddresses
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.values import address_number
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import KnownAddresses
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, single, union
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
 
 _NETWORKS = re.compile(r"daddr (?:\{ (.+?) \}|(\S+)) drop ")
 

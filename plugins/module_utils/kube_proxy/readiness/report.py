@@ -27,7 +27,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
 
 #: The first version with a stable nftables mode.
 _FIRST_VERSION = next(name for name, version in PROXY_VERSIONS.items() if version.nftables_mode)

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.
     desired_state,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
@@ -35,10 +36,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
     chains_after,
     plan_family,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.affected import Destination
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.classes import Shares
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.difference import TrafficChange, compare_destination
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.effects import (
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.affected import Destination
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classes import Shares
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.difference import (
+    TrafficChange,
+    compare_destination,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effects import (
     DROPPED,
     REFUSED,
     REJECTED,
@@ -46,13 +50,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.effects import
     effects,
     result_of,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables import as_iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.packets import STATES, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.path import trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.ranges import complement, single, subtract
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.targets import ACCEPT
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.values import network_ranges, protocol_number
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import STATES, Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import complement, single, subtract
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, protocol_number
 
 _ALL_ADDRESSES = ("0.0.0.0/0", "::/0")
 
@@ -76,7 +79,7 @@ def traffic_findings(rules: RuleSet, cluster: Cluster, options: ProxyOptions,
 
     ``rules``: all current rules of the node
     """
-    foreign = _tables_after(rules.tables, absent_state(rules.family))
+    foreign = _tables_after(rules.iptables, absent_state(rules.family))
     try:
         yield from _reply_findings(rules.with_tables(foreign), options.pod_cidr(rules.family))
         for port, endpoints in zip(services.ports, services.endpoints):
@@ -100,7 +103,7 @@ def _port_findings(port: ServicePort, cluster: Cluster, options: ProxyOptions, r
     state, _warnings = desired_state(cluster, options, rules.family)
     table, _warnings = desired_table(cluster, options, rules.family)
     before = rules.with_tables(_tables_after(foreign, state))
-    after = rules.with_tables({**foreign, **as_iptables(table)})
+    after = rules.with_tables({**foreign, TABLE: table})
     for frontend in _frontends(port, options, rules.family):
         found = _effects(compare_destination(before, after, _destination(frontend)), frontend.on_node)
         if found:

@@ -32,6 +32,9 @@ Endpoint = tuple[str, int]
 _GET, _DELETE = 0x101, 0x102
 _NFGENMSG = struct.Struct("=BBH")
 _CTA_TUPLE_ORIG, _CTA_TUPLE_REPLY, _CTA_ID, _CTA_ZONE = 1, 2, 12, 18
+_CTA_STATUS, _SEEN_REPLY = 3, 0x2
+#: The attribute with the protocol of a UDP flow.
+_IS_UDP = attribute(1, bytes([UDP]))
 _NESTED = 0x8000
 _FAMILY = {IPV4: socket.AF_INET, IPV6: socket.AF_INET6}
 
@@ -69,6 +72,10 @@ class Flow(NamedTuple):
     reply_source: Endpoint
     #: The attributes by which the kernel identifies the entry.
     key: bytes
+    #: The client, and where replies are sent to.
+    source: Endpoint = ("", 0)
+    reply_destination: Endpoint = ("", 0)
+    answered: bool = True
 
 
 def find_flows(selectors: Sequence[FlowSelector]) -> list[Flow]:
@@ -77,8 +84,14 @@ def find_flows(selectors: Sequence[FlowSelector]) -> list[Flow]:
     for family in dict.fromkeys(selector.family for selector in selectors):
         keep = {(address, selector.port): selector.keep for selector in selectors if selector.family == family
                 for address in selector.addresses}
-        flows += [flow for flow in _list_flows(family) if _is_stale(flow, keep)]
+        flows += [flow for flow in list_flows(family) if _is_stale(flow, keep)]
     return flows
+
+
+def udp_destinations(family: str) -> list[tuple[str, int, str, int, bool]]:
+    """Return where UDP flows were sent, where they go, and whether they were answered; each combination once."""
+    return sorted({(*one.destination, *one.reply_source, one.answered) for one in list_flows(family, _IS_UDP)
+                   if one.protocol == UDP})
 
 
 def delete_flows(flows: Sequence[Flow]) -> int:
@@ -107,7 +120,8 @@ def _is_stale(flow: Flow, keep_by_frontend: Mapping[Endpoint, frozenset[Endpoint
     return keep is not None and not keep & {flow.reply_source, (flow.reply_source[0], 0)}
 
 
-def _list_flows(family: str) -> Iterator[Flow]:
+def list_flows(family: str, containing: bytes = b"") -> Iterator[Flow]:
+    """Yield the flows of a family; for speed, only those whose message has these bytes. Raises ``FlowError``."""
     try:
         with Netlink(NETLINK_NETFILTER) as link:
             messages = link.dump(_GET, _NFGENMSG.pack(_FAMILY[family], 0, 0))
@@ -115,7 +129,7 @@ def _list_flows(family: str) -> Iterator[Flow]:
         raise FlowError(f"{family}: the kernel's connection tracking table could not be read: {error}") from None
     for message in messages:
         try:
-            flow = _parse_flow(family, message)
+            flow = _parse_flow(family, message) if containing in message else None
         except ValueError as error:
             raise FlowError(f"{family}: the connection tracking table has an invalid entry: {error}") from None
         if flow is not None:
@@ -128,12 +142,13 @@ def _parse_flow(family: str, message: bytes) -> Flow | None:
     reply = _parse_tuple(fields.get(_CTA_TUPLE_REPLY, b""))
     if original is None or reply is None:
         return None
-    protocol, _source, destination = original
+    protocol, source, destination = original
     key = attribute(_CTA_TUPLE_ORIG | _NESTED, fields[_CTA_TUPLE_ORIG])
     for kind in (_CTA_ID, _CTA_ZONE):
         if kind in fields:
             key += attribute(kind, fields[kind])
-    return Flow(family, protocol, destination, reply[1], key)
+    return Flow(family, protocol, destination, reply[1], key, source, reply[2],
+                bool(int.from_bytes(fields.get(_CTA_STATUS, b""), "big") & _SEEN_REPLY))
 
 
 def _parse_tuple(data: bytes) -> tuple[int, Endpoint, Endpoint] | None:

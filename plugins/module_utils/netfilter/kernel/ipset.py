@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 _ERROR_LINE = re.compile(r"[Ee]rror in line (\d+)")
 _MAXELEM = re.compile(r"\bmaxelem ([0-9]{1,10})\b")
 _FAMILY = re.compile(r"\bfamily (\w+)")
+_NETMASK = re.compile(r"\bnetmask ([0-9]{1,3})\b")
 _ENTRIES = re.compile(r"(?m)^Number of entries: (\d+)")
 #: The types that this collection writes.
 _OWN_TYPES = ("hash:net", "hash:ip")
@@ -126,7 +127,7 @@ def parse_save(text: str) -> dict[str, CurrentSet]:
     """Parse the output of ``ipset save``, which does not tell how many rules use a set. Raises ``SaveFormatError``."""
     options: dict[str, str] = {}
     members: dict[str, set[str]] = {}
-    exceptions = set()
+    exceptions: dict[str, list[str]] = {}
     for line in filter(str.strip, text.splitlines()):
         command, name, rest = (*line.split(" ", 2), "", "")[:3]
         if command not in ("create", "add") or not rest:
@@ -135,13 +136,16 @@ def parse_save(text: str) -> dict[str, CurrentSet]:
             options[name] = rest
         else:
             members.setdefault(name, set()).add(rest.split(" ", 1)[0])
-            exceptions |= {name} if rest.endswith(" nomatch") else set()
+            if "nomatch" in re.sub(r'"[^"]*"', "", rest).split():
+                exceptions.setdefault(name, []).append(rest.split(" ", 1)[0])
     sets = {}
     for name, text_of_set in options.items():
         maxelem, family = _MAXELEM.search(text_of_set), _FAMILY.search(text_of_set)
+        netmask = _NETMASK.search(text_of_set)
         sets[name] = CurrentSet(text_of_set.split(" ", 1)[0], family.group(1) if family else "",
                                 int(maxelem.group(1)) if maxelem else 0, frozenset(members.get(name, ())),
-                                unreadable="it has members with nomatch" if name in exceptions else "")
+                                unreadable="it has members with nomatch" if name in exceptions else "",
+                                exceptions=tuple(exceptions.get(name, ())), netmask=int(netmask[1]) if netmask else 0)
     return sets
 
 

@@ -18,19 +18,16 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.net
     attributes,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool, run_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 
 # Constants of linux/netfilter/nf_tables.h.
 _GET_RULE = 0xA07
 _RULE_TABLE, _RULE_CHAIN = 1, 2
 _FAMILY_NUMBERS = {"ip": socket.AF_INET, "ip6": socket.AF_INET6}
 
-_NFT_GET_TABLE, _NFT_GET_CHAIN = 0xA01, 0xA04
+_NFT_GET_TABLE = 0xA01
 _NFTA_TABLE_NAME, _NFTA_TABLE_FLAGS = 1, 2
 _TABLE_DORMANT = 0x1
-_NFTA_CHAIN_TABLE, _NFTA_CHAIN_HOOK = 1, 4
-#: The families whose chains packets meet, by number.
-_NFT_FAMILIES = {IPV4: {1: "inet", 2: "ip"}, IPV6: {1: "inet", 10: "ip6"}}
+_FAMILY_NAMES = {1: "inet", 2: "ip", 3: "arp", 5: "netdev", 7: "bridge", 10: "ip6"}
 _NFGENMSG = bytes(4)
 _NO_TABLE = "No such file or directory"
 
@@ -83,26 +80,14 @@ def has_rules(family: str, table: str, chain: str) -> bool:
 
 
 def nft_tables() -> list[str]:
-    """Return the names of the nftables tables in this network namespace; none if the kernel has no nftables."""
+    """Return family and name of each table, such as ``inet firewalld``; none if the kernel has no nftables."""
     try:
         with Netlink(NETLINK_NETFILTER) as link:
             messages = link.dump(_NFT_GET_TABLE, _NFGENMSG)
     except OSError:
         return []
-    return sorted({_text(dict(attributes(message, len(_NFGENMSG))).get(_NFTA_TABLE_NAME, b"")) for message in messages})
-
-
-def filtering_nft_tables(family: str) -> list[str]:
-    """Return the nftables tables in which packets of an address family meet rules, such as ``inet firewall``."""
-    try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            messages = link.dump(_NFT_GET_CHAIN, _NFGENMSG)
-    except OSError:
-        return []
-    families = _NFT_FAMILIES[family]
-    chains = ((message[0], dict(attributes(message, len(_NFGENMSG)))) for message in messages)
-    return sorted({f"{families[number]} {_text(chain[_NFTA_CHAIN_TABLE])}" for number, chain in chains
-                   if number in families and _NFTA_CHAIN_HOOK in chain})
+    return [f"{_FAMILY_NAMES.get(message[0])} {_text(dict(attributes(message, len(_NFGENMSG)))[_NFTA_TABLE_NAME])}"
+            for message in messages]
 
 
 def _text(name: bytes) -> str:

@@ -22,7 +22,8 @@ _TABLE_HEAD = re.compile(r".*\n((?:\t(?:flags|comment) .*\n|\n)*)")
 _BLOCK = re.compile(r"^\t(\w+) (\S+) \{\n(.*?)^\t\}\n", re.MULTILINE | re.DOTALL)
 #: nft continues long lines with further tabs.
 _CONTINUATION = re.compile(r",\n\t{3,} *")
-_ELEMENT = re.compile(r'([^\s,"]+(?: \. [^\s,"]+)*)((?:[^,"]|"[^"]*")*)')
+_PART = r'(?:[^\s,"]+|"[^"]*")'
+_ELEMENT = re.compile(rf'({_PART}(?: (?:\.|\|) {_PART})*)((?:[^,"]|"[^"]*")*)')
 _DECLARATIONS = ("comment ", "type ")
 _PRIORITY = re.compile(r"priority (dstnat|srcnat|filter)(?: ([+-]) (\d+))?;")
 _PRIORITIES = {"dstnat": -100, "filter": 0, "srcnat": 100}
@@ -76,8 +77,12 @@ def _numeric_priority(match: re.Match[str]) -> str:
 def _parse_set(kind: str, lines: list[str]) -> NftSet:
     if not lines or not lines[-1].startswith("elements = { "):
         return NftSet(kind, lines, {})
-    elements = {key: rest.strip() for key, rest in _ELEMENT.findall(lines[-1][len("elements = { "):-len(" }")])}
-    return NftSet(kind, lines[:-1], elements)
+    return NftSet(kind, lines[:-1], parse_elements(lines[-1][len("elements = { "):-len(" }")]))
+
+
+def parse_elements(text: str) -> dict[str, str]:
+    """Return the elements between the braces of a set or map, as :class:`NftSet` has them."""
+    return {key: rest.strip() for key, rest in _ELEMENT.findall(text)}
 
 
 def element_text(key: str, rest: str) -> str:

@@ -61,6 +61,11 @@ class NftTable(NamedTuple):
         """Whether the table is switched off, so that no packet meets its chains."""
         return DORMANT in self.declaration
 
+    def without_clients(self) -> NftTable:
+        """Return the table without the elements that packets have added, such as those of session affinity."""
+        return self._replace(sets={name: one._replace(elements={}) if one.is_dynamic else one
+                                   for name, one in self.sets.items()})
+
 
 #: Stands for a table that does not exist.
 EMPTY_TABLE = NftTable({}, {})

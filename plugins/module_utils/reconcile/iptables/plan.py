@@ -32,8 +32,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.a
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import markers_of
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import known_pods
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import RulesChange
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
 
 if TYPE_CHECKING:
     from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane

@@ -26,7 +26,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context im
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.apply import TableTool
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.plan import NftablesPlan, TableState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import KnownAddresses
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import KnownAddresses
 
 
 class NftablesDataplane(NamedTuple):

@@ -32,9 +32,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.difference
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.apply import TableTool
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables import as_iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.nftables_changes import changed_part
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.traffic import RulesChange
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.nftables_changes import changed_part
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
 
 if TYPE_CHECKING:
     from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.dataplane import NftablesDataplane
@@ -103,9 +102,9 @@ class NftablesPlan:
         return change
 
     def _with_tables(self, change: RulesChange, before: NftTable, after: NftTable) -> RulesChange:
-        return RulesChange(change.before.with_tables({**change.before.tables, **as_iptables(before)}),
-                           change.after.with_tables({**change.after.tables, **as_iptables(after)}), (),
-                           self._dataplane.addresses(change.before.family, (before, after)))
+        old, new = (rules.with_tables({**rules.tables, self._states[0].tool.name: table.without_clients()})
+                    for rules, table in ((change.before, before), (change.after, after)))
+        return RulesChange(old, new, (), self._dataplane.addresses(change.before.family, (before, after)))
 
     def markers(self) -> dict[str, Any]:
         """Return family, table and name of the base chains."""

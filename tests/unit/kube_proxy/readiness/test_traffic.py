@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
 from support.builders import NEWEST, endpoint, endpoint_slice, service
 
 #: The connections that kube-proxy accepts in iptables mode, although a firewall drops everything else.

@@ -1,0 +1,80 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads everything that decides about packets on a node, and names what is missing."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from functools import partial
+
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import MOST_ROUTES
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.saved_files import legacy_advice
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Table
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK
+
+
+def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) -> tuple[RuleSet, list[str]]:
+    """Return the rules, sets and routes of a node, and a note for each table that cannot be read.
+
+    ``addresses``: those of a node whose state has none. Raises ``BackendError`` if no rules were saved, and
+    ``NetfilterError`` if they cannot be read.
+    """
+    network, native = node.network(), node.native_tables(family)
+    if not network and not native:
+        node.tools(family)
+    tables: dict[str, Table | NftTable] = dict(read_node_rules(node, family).tables)
+    notes = []
+    for kind, name in native:
+        try:
+            table = node.table(kind, name)
+        except NetfilterError as error:
+            notes.append(f"The nftables table {kind} {name} is not evaluated: {one_line(error)}")
+            continue
+        if table is not None and (kind, name) == (NFT_FAMILIES[family], TABLE):
+            tables[TABLE] = table.without_clients()
+        elif table is not None:
+            tables[f"{kind} {name}"] = table
+    routing = Routing(network, family) if family in network.get("routes", ()) else None
+    if network and not routing:
+        notes.append(f"Routes and sysctls are not evaluated, because the node has more than {MOST_ROUTES} routes")
+    own = Addresses.of_node(node, family, addresses)
+    return RuleSet(family, tables, own, partial(_find_set, node), routing), notes
+
+
+def _find_set(node: NodeState, name: str) -> CurrentSet | None:
+    try:
+        return node.all_sets().get(name)
+    except BackendError:
+        return None
+
+
+def missing_parts(node: NodeState, rules: RuleSet) -> Iterator[str]:
+    """Yield a note for each part of a node that a trace needs and does not know."""
+    texts = []
+    with suppress(BackendError):
+        for dump in node.dumps(rules.family).values():
+            texts.append(dump.text)
+            yield from filter(None, [legacy_advice(dump, rules.family)] if not node.network() else ())
+    if "kube-ipvs0" in node.interfaces() or any("--match-set KUBE-CLUSTER-IP " in text or
+                                                "--match-set KUBE-6-CLUSTER-IP " in text for text in texts):
+        yield "kube-proxy is in IPVS mode. IPVS picks the endpoint after these rules, and is not evaluated"
+    sets = {name for text in texts for name in re.findall(r"--match-set (\S+)", text) if not rules.find_set(name)}
+    if sets:
+        yield f"These ipsets are unknown without the output of ipset save: {one_line(', '.join(sorted(sets)))}"
+    if not node.network():
+        parts = {"routes, sysctls and flows": True, "iptables rules": not texts,
+                 "nftables tables": not node.all_tables(),
+                 "the node's addresses (node_addresses, --address)": rules.local == LOOPBACK[rules.family]}
+        yield f"The saved files do not contain: {'; '.join(name for name, missing in parts.items() if missing)}"

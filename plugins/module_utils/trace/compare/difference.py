@@ -1,0 +1,124 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Compares two rule sets by their effect on traffic."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.affected import (
+    AffectedDestinations,
+    Destination,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classes import (
+    PacketClass,
+    Shares,
+    divide,
+    shares,
+    ways_of,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
+    DESTINATION_PORT,
+    PROTOCOL,
+    STATES,
+    Packets,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    complement,
+    intersect,
+    single,
+    subtract,
+    union,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+
+#: Each destination takes a few milliseconds.
+MOST_DESTINATIONS = 200
+_NEW = single(STATES["NEW"])
+
+
+class TrafficChange(NamedTuple):
+    """New connections that two rule sets treat differently."""
+
+    #: The rule that names the destination of the connections; empty if there is none. Its comment may name a service.
+    rule: str
+    #: Whether processes on this node open the connections. Otherwise, they come from pods or from the network.
+    from_node: bool
+    who: PacketClass
+    before: Shares
+    after: Shares
+
+
+class TrafficDifference(NamedTuple):
+    """What two rule sets treat differently."""
+
+    changes: list[TrafficChange]
+    #: False if more destinations are affected than were compared.
+    complete: bool
+
+
+def compare_traffic(before: RuleSet, after: RuleSet, limit: int = MOST_DESTINATIONS,
+                    changed_sets: Collection[str] = ()) -> TrafficDifference:
+    """Return all new connections that are treated differently.
+
+    ``limit``: how many destinations are compared at most. ``changed_sets``: names of ipsets that differ. Raises
+    ``NetfilterError`` if a chain leads back to itself, or if there are too many unknown conditions.
+    """
+    affected = AffectedDestinations(before, after, limit, changed_sets)
+    return TrafficDifference([change for destination in affected.find()
+                              for change in compare_destination(before, after, destination)], affected.complete)
+
+
+def compare_destination(before: RuleSet, after: RuleSet, destination: Destination) -> list[TrafficChange]:
+    """Return the new connections to one destination that are treated differently. Raises ``NetfilterError``."""
+    return [change for from_node in (False, True)
+            for change in _merge(_compare(before, after, destination, from_node))]
+
+
+def _compare(before: RuleSet, after: RuleSet, destination: Destination, from_node: bool) -> Iterator[TrafficChange]:
+    for packets in _sent_packets(before, destination, from_node):
+        old, new = (list(ways_of(trace(rules, packets, from_node))) for rules in (before, after))
+        for who in divide(PacketClass(packets), [*old, *new]):
+            change = TrafficChange(destination.rule, from_node, who, shares(who, old), shares(who, new))
+            if change.before != change.after:
+                yield change
+
+
+def _sent_packets(rules: RuleSet, destination: Destination, from_node: bool) -> Iterator[Packets]:
+    """Yield the packets of connections to a destination. Addresses of several hosts have none."""
+    # Packets to a loopback address have such an address as their source, too. All others have none.
+    loopback = network_ranges("127.0.0.0/8" if rules.family == IPV4 else "::1")
+    sources = {complement(loopback): complement(rules.local)}
+    if from_node:
+        sources = {loopback: loopback, complement(loopback): subtract(rules.local, loopback)}
+    single_hosts = subtract(destination.addresses, subtract(rules.received, rules.local))
+    for addresses, source in sources.items():
+        found = intersect(single_hosts, addresses)
+        if found:
+            yield destination.packets._replace(destination=found, source=source, state=_NEW)
+
+
+def _merge(changes: Iterable[TrafficChange]) -> Iterable[TrafficChange]:
+    """Merge equal changes of packets that differ in one field only.
+
+    Translated connections to different ports stay separate, because each belongs to a service port.
+    """
+    found = list(changes)
+    for position in range(len(found[0].who.packets) if len(found) > 1 else 0):
+        merged: dict[object, TrafficChange] = {}
+        for one in found:
+            is_separate = position in (PROTOCOL, DESTINATION_PORT) and any(
+                outcome.address for outcome in (*one.before, *one.after))
+            key = (one.who if is_separate else one.who.restrict(position, ()), frozenset(one.before.items()),
+                   frozenset(one.after.items()))
+            if key in merged:
+                values = union([merged[key].who.packets[position], one.who.packets[position]])
+                one = one._replace(who=one.who.restrict(position, values))
+            merged[key] = one
+        found = list(merged.values())
+    return found

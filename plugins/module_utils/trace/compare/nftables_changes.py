@@ -1,0 +1,76 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds the part of a changed nftables table that a comparison needs.
+
+Without the elements for all other destinations, comparing a large table takes a tenth of the time.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
+    EMPTY_TABLE,
+    NftChain,
+    NftTable,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, contains
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+
+_targets = re.compile(r"(?:jump|goto) ([^\s,]+)").findall
+
+
+def changed_part(plan: TablePlan, local: Ranges) -> tuple[NftTable, NftTable]:
+    """Return a table before and after a change, without elements for destinations that the change does not concern.
+
+    ``local``: the addresses of this node. Their elements stay, because those of node ports have no address.
+    """
+    before, after = plan.before or EMPTY_TABLE, plan.after or EMPTY_TABLE
+    chains = _leading_to([one.name for one in plan.chains], before, after)
+    if plan.changes_flags or any(_is_base(one.chains.get(name)) for name in chains for one in (before, after)):
+        # Packets to all destinations meet a changed chain.
+        return before, after
+    keys = {key for one in plan.sets for key in (*one.removed, *one.added)}
+    keys.update(key for table in (before, after) for one in table.sets.values() for key, rest in one.elements.items()
+                if rest and rest.rpartition(" ")[2] in chains)
+    addresses = {key.partition(" ")[0] for key in keys}
+
+    def is_needed(key: str) -> bool:
+        address, _dot, others = key.partition(" . ")
+        if "." not in address and ":" not in address:
+            return key in keys
+        # Elements with two addresses are about endpoints.
+        return address in addresses or others.count(" . ") > 1 or contains(local, address_number(address))
+
+    return _reduce(before, is_needed), _reduce(after, is_needed)
+
+
+def _leading_to(chains: Iterable[str], before: NftTable, after: NftTable) -> set[str]:
+    """Return the chains, and all others with rules that lead to them. Elements of maps are ignored."""
+    parents: dict[str, list[str]] = {}
+    for table in (before, after):
+        for name, chain in table.chains.items():
+            for rule in chain.rules:
+                if "goto " in rule or "jump " in rule:
+                    for target in _targets(rule):
+                        parents.setdefault(target, []).append(name)
+    found: set[str] = set()
+    waiting = list(chains)
+    while waiting:
+        name = waiting.pop()
+        if name not in found:
+            found.add(name)
+            waiting += parents.get(name, ())
+    return found
+
+
+def _is_base(chain: NftChain | None) -> bool:
+    return chain is not None and any(line.startswith("type ") for line in chain.declaration)
+
+
+def _reduce(table: NftTable, is_needed: Callable[[str], bool]) -> NftTable:
+    return table._replace(sets={name: one._replace(elements={
+        key: rest for key, rest in one.elements.items() if is_needed(key)}) for name, one in table.sets.items()})

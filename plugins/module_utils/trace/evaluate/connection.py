@@ -1,0 +1,166 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Follows a connection through one node: the request, the reply, and with TCP, the client's next packet."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, printable
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import LOST_REPLY, dropped
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, NodePath
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import TCP
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
+    DESTINATION,
+    DESTINATION_PORT,
+    ESTABLISHED,
+    INVALID,
+    NEW,
+    SOURCE,
+    SOURCE_PORT,
+    TCP_FLAGS,
+    Branch,
+    Packets,
+    Step,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
+    LOOPBACK_INTERFACE,
+    NO_INTERFACE,
+    Ranges,
+    interface_names,
+    intersect,
+    only,
+    single,
+    subtract,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import NO_ROUTE, UNICAST
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP, UNKNOWN
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK, network_ranges
+
+_WITH_REPLIES = (TCP, single(17), single(132))
+
+
+class Exchange(NamedTuple):
+    """One way of a connection. The request has the share and the assumptions of the whole way."""
+
+    request: End
+    #: The reply and the client's next packet, as far as they are sent.
+    later: tuple[End, ...] = ()
+
+    @property
+    def last(self) -> End:
+        """The end of the last packet."""
+        return self.later[-1] if self.later else self.request
+
+    @property
+    def works(self) -> bool:
+        """Whether all packets pass the node."""
+        return self.last.verdict == ACCEPT
+
+    @property
+    def deciding_step(self) -> Step:
+        """The step at which a connection fails."""
+        step: Step = self.last.branch.steps[0]
+        return step
+
+    def last_step(self, *effects: str) -> Step | None:
+        """Return the last step of any packet with one of these effects."""
+        return next((step for end in reversed((self.request, *self.later)) for step in reversed(end.branch.all_steps())
+                     if step.effect in effects), None)
+
+
+def connect(rules: RuleSet, first: Branch, from_node: bool, all_steps: bool = False) -> list[Exchange]:
+    """Return all ways of the connections that begin with these packets. Raises ``NetfilterError``.
+
+    The receiver is taken to answer through the interface on which it got the request.
+    """
+    path, later_path = NodePath(rules, all_steps), NodePath(rules, False)
+    exchanges = []
+    for request in path.follow(first._replace(steps=()), from_node):
+        if request.verdict != ACCEPT or first.packets.protocol not in _WITH_REPLIES or (
+                first.packets.state != NEW and first.request is None):
+            exchanges.append(Exchange(request))
+        else:
+            exchanges += _combine(request, list(_later_packets(rules, later_path, request, from_node)))
+    return exchanges
+
+
+def sender(rules: RuleSet, destination: Ranges) -> Ranges:
+    """Return the source address that a process on this node gets; if that is not known, all that it can get."""
+    if only(destination) is not None and intersect(destination, rules.local):
+        return destination
+    found: Ranges = ()
+    if rules.routing:
+        route = rules.routing.route_to(single(destination[0]))
+        found = network_ranges(route.source) if route.source else rules.routing.own_address(route, destination)
+    return found or subtract(rules.local, LOOPBACK[rules.family]) or rules.local
+
+
+def arrival_interface(rules: RuleSet, source: Ranges) -> Ranges:
+    """Return the interface that leads to a single source; any interface if that is not known."""
+    route = rules.routing.route_to(source) if rules.routing and only(source) is not None else NO_ROUTE
+    return interface_names(route.interfaces[0]) if route.type == UNICAST and route.interfaces else ANY
+
+
+def _later_packets(rules: RuleSet, path: NodePath, end: End, from_node: bool) -> Iterator[tuple[End, ...]]:
+    request = end.branch.request or end.branch
+    is_tcp = request.packets.protocol == TCP
+
+    def after(earlier: Branch, packets: Packets, is_reply: bool, state: Ranges) -> Branch:
+        if rules.routing or packets.out_interface in (NO_INTERFACE, LOOPBACK_INTERFACE):
+            packets = packets._replace(out_interface=ANY)
+        return Branch(packets._replace(state=state), earlier.share, connection_mark=earlier.connection_mark,
+                      recent=earlier.recent, assumptions=earlier.assumptions, steps=(), request=request,
+                      is_reply=is_reply, tcp_flags=is_tcp * (TCP_FLAGS["ACK"] | TCP_FLAGS["SYN"] * is_reply),
+                      observer=earlier.observer)
+
+    sent = request.with_original_source().entered._replace(in_interface=end.branch.packets.in_interface)
+    for reply in path.follow(after(end.branch, end.branch.packets.reversed(), True, ESTABLISHED), end.is_local):
+        reply = _arriving(reply, sent.reversed())
+        if reply.verdict != ACCEPT or not is_tcp:
+            yield (reply,)
+            continue
+        # Without the reply, connection tracking does not accept the end of the handshake.
+        third = after(reply.branch, sent, False, ESTABLISHED if reply.branch.is_tracked else INVALID)
+        yield from ((reply, _arriving(one, request.packets)) for one in path.follow(third, from_node))
+
+
+def _arriving(end: End, expected: Packets) -> End:
+    """Return a failure if packets arrive with addresses or ports that their receiver does not know."""
+    if end.verdict != ACCEPT or all(intersect(end.branch.packets[position], expected[position])
+                                    for position in (SOURCE, DESTINATION, SOURCE_PORT, DESTINATION_PORT)):
+        return end
+    return End(DROP, dropped(end.branch, LOST_REPLY, "they are not translated like their request").branch)
+
+
+def _combine(request: End, ways: Sequence[tuple[End, ...]]) -> list[Exchange]:
+    """Return one exchange if all ways of the later packets end equally; otherwise those that differ."""
+    branch = request.branch
+    by_verdict = {way[-1].verdict: way for way in reversed(ways)}
+    if len(by_verdict) == 1:
+        return [Exchange(request, ways[0])]
+    if all(way[-1].branch.assumptions == branch.assumptions and way[-1].branch.share < branch.share
+           for way in ways) and math.isclose(sum(way[-1].branch.share for way in ways), branch.share):
+        return [Exchange(End(ACCEPT, branch._replace(share=way[-1].branch.share)), way) for way in ways]
+    failing = by_verdict.get(UNKNOWN) or next(way for way in ways if way[-1].verdict != ACCEPT)
+    if ACCEPT not in by_verdict:
+        return [Exchange(request, failing)]
+    text = Question("later packets", f"they end at: {place_of(Exchange(request, failing).deciding_step)}")
+    return [Exchange(End(ACCEPT, branch._replace(assumptions=(*branch.assumptions, (text, way is failing)))), way)
+            for way in (by_verdict[ACCEPT], failing)]
+
+
+def place_of(step: Step) -> str:
+    """Return a rule or a policy with its table and chain, in words that are the same on each node."""
+    if not step.table:
+        return step.rule
+    rule = re.sub(r"counter packets \d+ bytes \d+", "counter", step.rule)
+    what = f"the rule `{one_line(rule)}`" if step.position else f"the policy {rule}"
+    return printable(f"{what} in chain {step.chain} of table {step.table}")

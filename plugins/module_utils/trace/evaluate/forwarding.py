@@ -1,0 +1,146 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the kernel decides between the hooks: routes, forwarding, the check of the source address, and bridging."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import DESTINATION, SOURCE, Branch, Step
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    NO_INTERFACE,
+    interface_names,
+    only_interface,
+    subtract,
+    union,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import (
+    MAIN_TABLE,
+    NO_ROUTE,
+    RECEIVED,
+    UNICAST,
+    Routing,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP, Verdict
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import in_field, split_all
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK, network_ranges
+
+#: The effects of steps in which the kernel itself drops packets.
+FORWARDING, UNROUTABLE, REVERSE_PATH, MARTIAN = "forwarding-off", "no-route", "rp-filter", "martian"
+BRIDGE, LOST_REPLY = "bridge-netfilter-off", "reply-not-translated"
+
+
+def dropped(branch: Branch, effect: str, reason: str) -> Verdict:
+    """Return the verdict about packets that no rule has dropped."""
+    return Verdict(DROP, branch.after(Step("kernel", "", "", 0, reason, effect=effect)))
+
+
+def route_output(host: Host, branch: Branch) -> list[Verdict]:
+    """Return the packets of a process with their routes."""
+    if host.routing is None:
+        return [Verdict(ACCEPT, branch)]
+    return [_without_route(one) or _with_loopback_address(host.routing, one, (one.route or NO_ROUTE).interfaces[0])
+            or Verdict(ACCEPT, one) for one in host.routing.look_up(branch)]
+
+
+def route_input(host: Host, branch: Branch) -> Iterator[Verdict]:
+    """Yield arriving packets with their routes."""
+    routing, interface = host.routing, only_interface(branch.packets.in_interface)
+    if routing is None:
+        yield Verdict(ACCEPT, branch)
+        return
+    groups, others = branch.split(DESTINATION, subtract(host.received, host.local))
+    if groups is not None:
+        yield Verdict(ACCEPT, groups._replace(route=Route(0, "", "broadcast", 0, ("lo",))))
+    for one in routing.look_up(others) if others else ():
+        failure = (_with_loopback_address(routing, one._replace(route=None), interface)
+                   or _without_forwarding(routing, one, interface) or _without_route(one))
+        if failure or host.family != IPV4 or interface is None:
+            yield failure or Verdict(ACCEPT, one)
+        else:
+            yield from _check_source(host, routing, one, interface)
+
+
+def _without_route(branch: Branch) -> Verdict | None:
+    route = branch.route or NO_ROUTE
+    if route.type in (UNICAST, *RECEIVED) and route.interfaces:
+        return None
+    if route.type in (NO_ROUTE.type, UNICAST, *RECEIVED):
+        return dropped(branch, UNROUTABLE, "there is no route to the destination")
+    table = "" if route.table == MAIN_TABLE else f" table {route.table}"
+    return dropped(branch, UNROUTABLE, f"the route is `{route.type} {route.network}{table}`" if route.network else
+                   f"the routing rule {route.metric} (ip rule) has the action {route.type}")
+
+
+def _without_forwarding(routing: Routing, branch: Branch, interface: str | None) -> Verdict | None:
+    route = branch.route or NO_ROUTE
+    # A bridge itself passes on packets that were translated to one of its hosts.
+    if route.type in RECEIVED or (stays_on_bridge(routing, branch) and not bridge_bypass(routing, interface)):
+        return None
+    name = f"net.{routing.family}.conf.all.forwarding"
+    enabled = routing.sysctls[name] != "0"
+    if routing.family == IPV4:
+        name = f"net.ipv4.conf.{(interface or '').replace('.', '/')}.forwarding" if enabled else "net.ipv4.ip_forward"
+        if interface in routing.links:
+            enabled = bool(routing.links[interface or ""].sysctls["forwarding"])
+    return None if enabled else dropped(branch, FORWARDING, f"{name} is 0")
+
+
+def _with_loopback_address(routing: Routing, branch: Branch, interface: str | None) -> Verdict | None:
+    if (branch.route and branch.route.type in RECEIVED) or all(
+            subtract(one, LOOPBACK[routing.family]) for one in (branch.packets.source, branch.packets.destination)):
+        return None
+    if routing.family != IPV4:
+        return dropped(branch, MARTIAN, "IPv6 allows the address ::1 only on the loopback interface")
+    return None if routing.sysctl(interface, "route_localnet") else dropped(
+        branch, MARTIAN, "they have a loopback address, and net.ipv4.conf.all.route_localnet is 0")
+
+
+def _check_source(host: Host, routing: Routing, branch: Branch, interface: str) -> Iterator[Verdict]:
+    own, other = branch.split(SOURCE, host.local)
+    if own is not None:
+        yield Verdict(ACCEPT, own) if routing.sysctl(interface, "accept_local") else dropped(
+            own, MARTIAN, "their source is an address of this node, and net.ipv4.conf.all.accept_local is 0")
+    mode, route = routing.sysctl(interface, "rp_filter"), branch.route or NO_ROUTE
+    if other is None or not mode:
+        yield from [Verdict(ACCEPT, other)] if other else ()
+        return
+    leaving = NO_INTERFACE if route.type in RECEIVED else interface_names(route.interfaces[0])
+    for back, one in routing.way_back(other, leaving, bool(routing.sysctl(interface, "src_valid_mark"))):
+        # On an interface without an address, the loose mode is strict.
+        if back.type == UNICAST and (interface in back.interfaces or (mode != 1 and routing.networks(interface))):
+            yield Verdict(ACCEPT, one)
+        else:
+            yield dropped(one, REVERSE_PATH, f"rp_filter is {mode} on {interface}, and " + (
+                f"the route to their source uses {', '.join(back.interfaces)}" if back.type == UNICAST else
+                "there is no route to their source"))
+
+
+def bridged(host: Host, branch: Branch) -> tuple[Branch | None, list[Branch]]:
+    """Return the packets that a host on a bridge sends directly to another one there, and all others."""
+    interface = only_interface(branch.packets.in_interface)
+    if host.routing is None or not host.routing.is_bridge(interface):
+        return None, [branch]
+    hosts = subtract(union(map(network_ranges, host.routing.networks(interface or ""))), host.received)
+    return split_all(branch, [in_field(DESTINATION, hosts), in_field(SOURCE, hosts)])
+
+
+def stays_on_bridge(routing: Routing, branch: Branch) -> bool:
+    """Return whether translated packets leave through the bridge on which they have arrived."""
+    interface = only_interface(branch.packets.in_interface)
+    first = branch.request or branch
+    return bool(routing.is_bridge(interface) and branch.route and branch.route.interfaces == (interface,)
+                and (first.original_source if branch.is_reply else first.original))
+
+
+def bridge_bypass(routing: Routing, interface: str | None) -> str:
+    """Return why packets between the ports of a bridge meet no rules for IP; empty if they do."""
+    name = f"net.bridge.bridge-nf-call-{'iptables' if routing.family == IPV4 else 'ip6tables'}"
+    if not routing.sysctls[name]:
+        return "the module br_netfilter is not loaded"
+    calls = routing.sysctls[name] != "0" or routing.family in routing.links[interface or ""].calls_netfilter
+    return "" if calls else f"{name} is 0"

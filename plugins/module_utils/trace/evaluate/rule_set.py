@@ -1,0 +1,83 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""All tables of a node in one address family."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from copy import copy
+from functools import lru_cache
+from typing import Any, Union
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses, FindSet, Host
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, members
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import BaseChain, RuleTable
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_iptables import IptablesTable
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_nftables import NftablesTable
+
+#: Tables by name. Those of nftables have their family in the name, such as ``inet firewalld``.
+AnyTables = Mapping[str, Union[Table, NftTable]]
+
+
+class RuleSet(Host):
+    """A node with its rules. Raises ``NetfilterError`` for a table that cannot be read."""
+
+    def __init__(self, family: str, tables: AnyTables, addresses: Addresses, find_set: FindSet = lambda _name: None,
+                 routing: Routing | None = None) -> None:
+        super().__init__(family, addresses, find_set, routing)
+        self.tables: AnyTables = {}
+        self.models: dict[str, RuleTable] = {}
+        self._cache: dict[object, Any] = {}
+        self._load(tables)
+
+    def _load(self, tables: AnyTables) -> None:
+        self.models = {name: self.models[name] if self.tables.get(name) is table else
+                       NftablesTable(name, table, self) if isinstance(table, NftTable) else
+                       IptablesTable(name, table, self, self._cache) for name, table in tables.items()}
+        self.tables = tables
+        #: The base chains of each hook, in their order.
+        self.hooks: dict[str, list[BaseChain]] = {}
+        for chain in sorted((one for model in self.models.values() for one in model.base_chains),
+                            key=lambda one: one.place):
+            self.hooks.setdefault(chain.hook, []).append(chain)
+        self._named: list[int] | None = None
+        #: The new addresses, sorted, and tables, chains and rules by new address.
+        self._translations: tuple[list[int], dict[int | None, list[tuple[str, str, str]]]] | None = None
+
+    def with_tables(self, tables: AnyTables, find_set: FindSet | None = None) -> RuleSet:
+        """Return a rule set of the same node with other tables, and with other sets if ``find_set`` is given."""
+        other = copy(self)
+        if find_set is not None:
+            # The conditions of a rule contain the members of sets.
+            other.find_set, other._cache, other.tables = lru_cache(maxsize=None)(find_set), {}, {}
+        other._load(tables)
+        return other
+
+    @property
+    def iptables(self) -> dict[str, Table]:
+        """The tables of iptables."""
+        return {name: table for name, table in self.tables.items() if isinstance(table, Table)}
+
+    def named_addresses(self, addresses: Ranges) -> Iterator[int]:
+        """Yield those addresses that are the only destination of a rule."""
+        if self._named is None:
+            self._named = sorted({address for model in self.models.values() for rules in model.expanded().values()
+                                  for address in map(model.destination, rules) if address is not None})
+        return members(self._named, addresses)
+
+    def translations(self, addresses: Ranges) -> Iterator[tuple[str, str, str]]:
+        """Yield table, chain and text of all rules that may translate a destination to one of the addresses."""
+        if self._translations is None:
+            found: dict[int | None, list[tuple[str, str, str]]] = {}
+            for table, model in self.models.items():
+                for chain, rules in model.expanded().items():
+                    for rule in rules:
+                        for address in model.new_destinations(rule):
+                            found.setdefault(address, []).append((table, chain, rule))
+            self._translations = sorted(one for one in found if one is not None), found
+        for address in (None, *members(self._translations[0], addresses)):
+            yield from self._translations[1].get(address, ())

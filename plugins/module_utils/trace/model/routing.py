@@ -1,0 +1,181 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Looks up routes as the kernel does: routing rules by priority, then the longest prefix in a table."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterable, Iterator, Mapping
+from functools import lru_cache
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link, Route
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
+    NO_INTERFACE,
+    Ranges,
+    interface_names,
+    intersect,
+    single,
+    union,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import (
+    Split,
+    assume,
+    decided,
+    in_field,
+    never,
+    split_all,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+
+#: Types of routes to this node.
+RECEIVED = ("local", "broadcast", "anycast", "multicast")
+UNICAST = "unicast"
+#: The result if no table has a route.
+NO_ROUTE = Route(0, "", "none")
+_LOCAL_TABLE, MAIN_TABLE = 255, 254
+#: For a kernel without routing rules.
+_DEFAULT_RULES: list[dict[str, Any]] = [{"priority": 0, "action": "lookup", "table": table, "not": False, "others": ()}
+                                        for table in (_LOCAL_TABLE, MAIN_TABLE)]
+
+
+class _Table:
+    """Divides all addresses by their route."""
+
+    def __init__(self, routes: Iterable[Route], suppressed: int) -> None:
+        """``suppressed``: routes with a prefix of at most this length count as none."""
+        starts: dict[int, Route | None] = {0: None}
+        enclosing: list[tuple[int, Route | None]] = [(ANY[1] + 1, None)]
+        ordered = sorted(((network_ranges(one.network), one) for one in reversed(list(routes))),
+                         key=lambda pair: (pair[0][0], -pair[0][1], -pair[1].metric))
+        for (first, end), route in [*ordered, ((ANY[1], ANY[1]), NO_ROUTE)]:
+            while enclosing[-1][0] <= first:
+                closed = enclosing.pop()[0]
+                starts[closed] = enclosing[-1][1]
+            skipped = route.type == "throw" or (
+                route.type == UNICAST and int(route.network.partition("/")[2]) <= suppressed)
+            starts[first] = None if skipped else route
+            enclosing.append((end, starts[first]))
+        self._starts = sorted(starts)
+        self._routes = [starts[first] for first in self._starts]
+        parts: dict[object, list[Ranges]] = {}
+        for found, first, end in zip(self._routes, self._starts, self._starts[1:]):
+            parts.setdefault(_effect(found), []).append((first, end))
+        self._addresses = {effect: union(ranges) for effect, ranges in parts.items()}
+
+    def look_up(self, branch: Branch) -> Iterator[Branch]:
+        """Yield the packets with their routes; without one if the table has none."""
+        rest: Branch | None = branch
+        while rest is not None:
+            route = self._routes[bisect_right(self._starts, rest.packets.destination[0]) - 1]
+            matching, rest = rest.split(field.DESTINATION, self._addresses[_effect(route)])
+            if matching is not None:
+                yield matching._replace(route=route)
+
+
+def _effect(route: Route | None) -> object:
+    """Return what routes have in common that treat packets equally on this node."""
+    return (route.interfaces, route.source, bool(route.gateway)) if route and route.type == UNICAST else route
+
+
+class Routing:
+    """The links, routes and sysctls of a node in one address family."""
+
+    def __init__(self, network: Mapping[str, Any], family: str) -> None:
+        """``network``: see ``NodeState.network``."""
+        self.family = family
+        self.links = {name: Link(*one) for name, one in network["links"].items()}
+        self.sysctls: Mapping[str, str] = network["sysctls"]
+        self.routes = [route._replace(interfaces=tuple(route.interfaces))
+                       for route in (Route(*one) for one in network["routes"][family])]
+        self._rules = [(rule, list(_selectors(rule))) for rule in network["rules"][family] or _DEFAULT_RULES]
+        self._table = lru_cache(maxsize=None)(
+            lambda table, suppressed: _Table((one for one in self.routes if one.table == table), suppressed))
+
+    def look_up(self, branch: Branch, priority: int = 0) -> list[Branch]:
+        """Return the packets with their routes. ``priority``: that of the first routing rule."""
+        routed: list[Branch] = []
+        active = [branch]
+        for rule, selectors in self._rules:
+            if rule["priority"] < priority or rule["action"] == "nop":
+                continue
+            entering, active = active, []
+            for one in entering:
+                inside, others = split_all(one, selectors)
+                matching = [] if inside is None else [inside]
+                if rule["not"]:
+                    matching, others = others, matching
+                found = [each for part in matching for each in self._apply(rule, part)]
+                routed += [each for each in found if each.route]
+                active += others + [each for each in found if not each.route]
+        return routed + [one._replace(route=NO_ROUTE) for one in active]
+
+    def _apply(self, rule: Mapping[str, Any], branch: Branch) -> Iterable[Branch]:
+        if rule["action"] == "lookup":
+            return self._table(rule["table"], rule.get("suppress_prefixlength", -1)).look_up(branch)
+        if rule["action"] != "goto":
+            return [branch._replace(route=Route(0, "", rule["action"], rule["priority"]))]
+        exists = any(one["priority"] == rule["goto"] for one, _selectors in self._rules)
+        return self.look_up(branch, rule["goto"]) if exists else [branch._replace(route=None)]
+
+    def way_back(self, branch: Branch, interface: Ranges, use_mark: bool) -> Iterator[tuple[Route, Branch]]:
+        """Yield the packets with the route to their source, for a reply that arrives on ``interface``."""
+        packets = branch.packets
+        for one in self.look_up(branch._replace(packets=packets.reversed()._replace(in_interface=interface),
+                                                mark=branch.mark if use_mark else 0)):
+            yield one.route or NO_ROUTE, one._replace(
+                packets=one.packets.reversed()._replace(out_interface=packets.out_interface), mark=branch.mark,
+                route=branch.route)
+
+    def route_to(self, address: Ranges) -> Route:
+        """Return the route that a process on this node gets to one address."""
+        none = single(0)
+        return self.look_up(Branch(Packets(none, address, none, none, none, none, NO_INTERFACE)))[-1].route or NO_ROUTE
+
+    def networks(self, interface: str) -> list[str]:
+        """Return the addresses of an interface with their prefix lengths, except link-local ones."""
+        link = self.links.get(interface)
+        return [text for text in (link.addresses if link else ())
+                if (":" in text) == (self.family == IPV6) and not text.startswith(("fe80:", "127.", "::1/"))]
+
+    def own_address(self, route: Route, destination: Ranges) -> Ranges:
+        """Return the address that the node has on a route; nothing if it has none at all."""
+        neighbour = network_ranges(route.gateway) if route.gateway else destination
+        own = [text for name in route.interfaces for text in self.networks(name)]
+        found = [text for text in own if intersect(network_ranges(text), neighbour)] or own or [
+            text for name in self.links for text in self.networks(name)]
+        return network_ranges(found[0].partition("/")[0]) if found else ()
+
+    def sysctl(self, interface: str | None, name: str) -> int:
+        """Return the larger one of ``net.ipv4.conf.all.NAME`` and that of an interface, which is what counts."""
+        link = self.links.get(interface or "")
+        return max(int(self.sysctls[f"net.ipv4.conf.all.{name}"] or 0), link.sysctls[name] if link else 0)
+
+    def is_bridge(self, interface: str | None) -> bool:
+        """Return whether an interface is a bridge."""
+        return interface in self.links and self.links[interface or ""].kind == "bridge"
+
+
+def _selectors(rule: Mapping[str, Any]) -> Iterator[Split]:
+    for name, position in (("from", field.SOURCE), ("to", field.DESTINATION)):
+        if name in rule:
+            yield in_field(position, network_ranges(rule[name]))
+    for name, position in (("sport", field.SOURCE_PORT), ("dport", field.DESTINATION_PORT)):
+        if name in rule:
+            yield in_field(position, (rule[name][0], rule[name][1] + 1))
+    if "iif" in rule:
+        yield in_field(field.IN_INTERFACE, NO_INTERFACE if rule["iif"] == "lo" else interface_names(rule["iif"]))
+    if "oif" in rule:
+        # It concerns sockets that are bound to an interface.
+        yield never
+    if "ipproto" in rule:
+        yield in_field(field.PROTOCOL, single(rule["ipproto"]))
+    if "fwmask" in rule:
+        yield lambda branch: decided(branch, not (branch.mark ^ rule.get("fwmark", 0)) & rule["fwmask"])
+    for name in rule["others"]:
+        yield assume(f"{name} of the routing rule {rule['priority']}")

@@ -1,0 +1,131 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A table of iptables as a trace evaluates it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Mapping, Sequence
+from heapq import merge
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import Meaning, meanings
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import members, single, union
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
+    ACCEPT,
+    FILTER,
+    NAT,
+    NAT_PRIORITIES,
+    ROUTE,
+    BaseChain,
+    Rule,
+    unreadable_rule,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables_conditions import conditions_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables_targets import (
+    WITHOUT_EFFECT,
+    statement_of,
+)
+
+_HOOKS = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
+#: Those of ``iptables-nft``. The legacy backend calls ``security`` before ``nat`` in INPUT.
+_PRIORITIES = {"raw": -300, "mangle": -150, "filter": 0, "security": 150}
+#: Chains with more rules are searched by destination.
+_LONG_CHAIN = 32
+_single_destination = re.compile(r"-d ([0-9a-f.:]+)/(?:32|128) ").match
+
+
+class _Index(NamedTuple):
+    """Finds the rules of a long chain that concern a destination."""
+
+    rules: Sequence[str]
+    #: The single addresses that are the destination of a rule, sorted.
+    addresses: list[int]
+    by_address: dict[int, list[int]]
+    #: The positions of all other rules.
+    others: list[int]
+
+
+class IptablesTable:
+    """Implements :class:`RuleTable`."""
+
+    def __init__(self, name: str, table: Table, host: Host, cache: dict[object, Any]) -> None:
+        """``cache``: parsed rules and indexes, which all tables with the same host can share."""
+        self.chains = table.chains
+        self._host, self._cache = host, cache
+        kind = name.partition(" ")[0]
+        self.base_chains: Sequence[BaseChain] = [
+            BaseChain(hook, _PRIORITIES.get(kind, NAT_PRIORITIES.get(hook, 0)),
+                      {"nat": NAT, "mangle": ROUTE}.get(kind, FILTER), name, hook, table.policies.get(hook, ACCEPT))
+            for hook in _HOOKS if hook in table.chains]
+
+    def compiled(self, rule: str) -> tuple[Rule, ...]:
+        """Return what a rule means. Lists of addresses give several rules."""
+        found: tuple[Rule, ...] | None = self._cache.get(rule)
+        if found is None:
+            try:
+                found = tuple(map(self._rule, meanings(rule, self._host.family)))
+            except (ValueError, LookupError):
+                found = (unreadable_rule(rule),)
+            self._cache[rule] = found
+        return found
+
+    def _rule(self, rule: Meaning) -> Rule:
+        conditions = tuple(conditions_of(rule, self._host))
+        if rule.target is None or rule.target.name in WITHOUT_EFFECT:
+            # The match "recent" remembers the sender.
+            return Rule(conditions, (), any(match.name == "recent" for match in rule.matches))
+        return Rule(conditions, (statement_of(rule.target, self._host),))
+
+    def candidates(self, chain: str, branch: Branch) -> Iterable[int]:
+        """Return the positions of all rules but those for single addresses that the packets are not sent to."""
+        rules, destination = self.chains[chain], branch.packets.destination
+        if len(rules) <= _LONG_CHAIN:
+            return range(len(rules))
+        if id(rules) not in self._cache:
+            self._cache[id(rules)] = self._index(rules)
+        _rules, addresses, by_address, others = self._cache[id(rules)]
+        if branch.observer:
+            if (id(rules), "set") not in self._cache:
+                self._cache[id(rules), "set"] = union(map(single, addresses))
+            branch.observe(destination, self._cache[id(rules), "set"])
+        return merge(others, sorted(position for address in members(addresses, destination)
+                                    for position in by_address[address]))
+
+    def _index(self, rules: Sequence[str]) -> _Index:
+        by_address: dict[int, list[int]] = {}
+        others: list[int] = []
+        for position, address in enumerate(map(self.destination, rules)):
+            (others if address is None else by_address.setdefault(address, [])).append(position)
+        return _Index(rules, sorted(by_address), by_address, others)
+
+    def expanded(self) -> Mapping[str, Sequence[str]]:
+        """Return the chains. Ipsets are not part of a table."""
+        return self.chains
+
+    def targets(self, rule: str) -> Iterable[str]:
+        """Return the target of a rule."""
+        # Nearly all rules end with their target, and this is faster than parsing them.
+        target = rule[rule.rfind("-j ") + 3:]
+        return (target,) if target in self.chains else () if target.startswith("DNAT ") else (target_of(rule),)
+
+    def destination(self, rule: str) -> int | None:
+        """Return the destination of a rule if it is a single address."""
+        found = _single_destination(rule)
+        return None if found is None else address_number(found[1])
+
+    def new_destinations(self, rule: str) -> Iterable[int | None]:
+        """Return the address that a rule translates to. None stands for several."""
+        if "-j DNAT" not in rule and "-j REDIRECT" not in rule:
+            return ()
+        text = rule.rpartition("--to-destination ")[2].partition(" ")[0]
+        try:
+            return (address_number(text.partition(":")[0] if "." in text else text.lstrip("[").partition("]")[0]),)
+        except OSError:
+            return (None,)
