@@ -7,6 +7,7 @@
 # It uses what verify.yml has published with set_stats, which a workflow of AWX passes as extra variables. Variables:
 #
 #   nodenet_reports  a list with paths of verify.json files to merge, too
+#   nodenet_fail_on, nodenet_ignore  as for verify.yml
 #   nodenet_hosts    the hosts that must have a result (default all)
 #   nodenet_dir      directory for the report (default .nodenet, beside the inventory)
 - name: Merge the results of all slices
@@ -22,6 +23,8 @@
       metal.nodenet.plan_report:
         merge: "{{ query('ansible.builtin.vars', *fleet_slices) + fleet_files | map('realpath') | list }}"
         hosts: "{{ ansible_play_hosts_all }}"
+        ignore: "{{ nodenet_ignore | default(omit) }}"
+        fail_on: "{{ nodenet_fail_on | default(omit) }}"
         dest: "{{ fleet_dir }}"
       vars:
         fleet_slices: "{{ query('ansible.builtin.varnames', '^nodenet_verify_[0-9a-f]{12}$') }}"

@@ -1,13 +1,15 @@
 ---
-# Checks whether all nodes have the rules and sets that kube-proxy and Calico would write for the cluster. Prints a
-# verdict for each group of equal nodes, and names the services that differ. Fails if a node differs or could not be
-# checked. Changes nothing on the nodes. On the controller it writes verify.json with the findings, and verify.html, a
+# Checks whether all nodes have the rules and sets that kube-proxy and Calico would write for the cluster, and whether
+# other rules, routes or sysctls break services. Prints a verdict for each group of equal nodes, and names causes and
+# services. Changes nothing on the nodes. On the controller it writes verify.json with the findings, and verify.html, a
 # page with the rules that differ and what they mean for traffic. It publishes a small result for merge_reports.yml.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.verify
 #
 # Variables: those of plan.yml, and
 #
+#   nodenet_fail_on        the verdicts that fail the playbook (default [broken, differs, failed])
+#   nodenet_ignore         findings to leave out: codes, or dictionaries with code and subject. See docs/findings.md
 #   nodenet_recheck_delay  seconds that a node may need to apply a change of the cluster (default 10). Rules of a
 #                          service are right if they match a state that it had in this time. With 0, or with a file as
 #                          the source, nodes are compared with one state of the cluster

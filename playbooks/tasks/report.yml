@@ -8,6 +8,8 @@
     dest: "{{ fleet_dest | default(omit) }}"
     snapshot: "{{ fleet_snapshot if fleet_has_source else {} }}"
     audit: "{{ fleet_audit | default(false) }}"
+    ignore: "{{ nodenet_ignore | default(omit) }}"
+    fail_on: "{{ nodenet_fail_on | default(omit) }}"
     readiness: "{{ fleet_readiness | default(false) }}"
   run_once: true
   register: fleet_report

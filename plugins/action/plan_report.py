@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import os
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
@@ -18,12 +18,14 @@ from ansible.plugins.action import ActionBase
 from ansible.release import __version__ as ansible_version
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import format_age
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import BROKEN
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT, PLAN
 from ansible_collections.metal.nodenet.plugins.modules.plan_report import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import failure_message, without_ignored
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, format_audit, read_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import (
     audit_data,
@@ -32,7 +34,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file im
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import (
     Fleet,
-    Group,
     ReportError,
     read_fleet,
     read_groups,
@@ -84,13 +85,12 @@ class ActionModule(ActionBase):
         try:
             if arguments["merge"] is not None:
                 audit, about = merge_audits(arguments["merge"], hosts)
-                return _report_audit(audit, [], {**_about({}), **about}, dest, [])
+                return _report_audit(audit, arguments, {**_about({}), **about}, dest)
             if arguments["readiness"]:
                 return _print_readiness(read_readiness(results, hosts, errors))
             if arguments["audit"]:
                 audit = read_audit(results, hosts, errors, datetime.now(timezone.utc))
-                return _report_audit(audit, read_groups(results, audit.differing), _about(snapshot), dest,
-                                     _file_age(audit, snapshot))
+                return _report_audit(audit, arguments, _about(snapshot), dest, results)
             fleet = read_fleet(results, hosts, errors)
             if snapshot.get("calico"):
                 _warn_about_calico(fleet, variables)
@@ -112,8 +112,11 @@ def _warn_about_calico(fleet: Fleet, variables: Mapping[str, Any]) -> None:
                        "manage them, or false to leave them out of audits, too"] = hosts
 
 
-def _report_audit(audit: Audit, differing: Sequence[Group], about: dict[str, str], dest: Path | None,
-                  notes: Sequence[str]) -> dict[str, Any]:
+def _report_audit(audit: Audit, arguments: Mapping[str, Any], about: dict[str, str], dest: Path | None,
+                  results: Path | None = None) -> dict[str, Any]:
+    audit, ignored = without_ignored(audit, arguments["ignore"])
+    differing = read_groups(results, audit.differing) if results else []
+    notes = [*_file_age(audit, arguments["snapshot"]), *([f"Ignored findings: {ignored}", ""] if ignored else ())]
     data, paths = audit_data(audit, about), {}
     if dest:
         path = str(dest / "verify.json")
@@ -125,6 +128,7 @@ def _report_audit(audit: Audit, differing: Sequence[Group], about: dict[str, str
                "lines": found.lines} for found, hosts in audit.groups.items()]
     return {"changed": False, "table": table, "summary": summary, "groups": groups, "stats": slice_stats(audit, data),
             "differing_hosts": audit.differing, "failed_hosts": audit.failed, **paths,
+            "broken_hosts": audit.hosts_with(BROKEN), "failure": failure_message(audit, arguments["fail_on"]),
             **print_report([*table, *notes, summary, *_page_line(paths)])}
 
 

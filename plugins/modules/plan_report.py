@@ -35,6 +35,20 @@ options:
       - Directory with the recorded results, as in C(nodenet_results_dir). The files are C(<host>/<module>.json).
       - Required unless O(merge) is set.
     type: path
+  ignore:
+    description:
+      - Findings that an audit leaves out. Each is a code, or a dictionary with C(code) and C(subject). A subject is
+        the name of a service, a service port, a chain or a set, and can have wildcards, such as V(monitoring/*).
+    type: list
+    elements: raw
+    default: []
+  fail_on:
+    description:
+      - The verdicts for which an audit returns RV(failure).
+    type: list
+    elements: str
+    choices: [broken, differs, failed, not compared]
+    default: [broken, differs, failed]
   merge:
     description:
       - Report one audit that consists of these partial results. Each is the path of a C(verify.json), or a value in
@@ -146,6 +160,15 @@ differing_hosts:
   returned: always
   type: list
   elements: str
+broken_hosts:
+  description: Hosts on which something certainly breaks services.
+  returned: with O(audit) or O(merge)
+  type: list
+  elements: str
+failure:
+  description: A message that names the hosts, if one has a verdict of O(fail_on). Otherwise empty.
+  returned: with O(audit) or O(merge)
+  type: str
 failed_hosts:
   description: Hosts without a plan.
   returned: always

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from itertools import zip_longest
 from typing import Any
+from unittest.mock import patch
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_routes
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import parse_save
@@ -16,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, trace
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import limits
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import STATES, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     contains,
@@ -56,6 +58,8 @@ def packets_of(packet: Packet, state: str = "NEW", out_interfaces: Sequence[str]
     return one._replace(source_port=single(packet.ports[0]), destination_port=single(packet.ports[1]))
 
 
+# A merged branch has the steps of only one of its parts.
+@patch.object(limits, "_MERGED_FROM", limits.MOST_BRANCHES)
 def differences(rules: RuleSet, packets: Sequence[Packet], ways: Sequence[Way],
                 states: Sequence[str] = (), out_interfaces: Sequence[str] = ("eth1",)) -> list[str]:
     """Return a description of each packet that the kernel treated in no predicted way.

@@ -5,10 +5,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosis import diagnose
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
@@ -51,24 +53,39 @@ class Comparison(NamedTuple):
             result = {"changed": False, "failed": True, "msg": str(error)}
         return {**result, "warnings": warnings}
 
+    def diagnose(self, node: NodeState, result: Mapping[str, Any], changing: Collection[str] = ()) -> list[Finding]:
+        """Return whether services work on the node, if ``result`` is one of a comparison with kube-proxy's rules."""
+        if self.module is not KUBE_NAT_CHAINS or result.get("failed") or result.get("not_compared"):
+            return []
+        context = RunContext(RunOptions.from_params(self.params, check_mode=True), self.module.tables, node)
+        try:
+            return diagnose(self._detect(context), context, changing)
+        except (NetfilterError, ValueError) as error:
+            return [finding("not-diagnosed", "", str(error))]
+
+    def _earlier_runs(self, node: NodeState) -> EarlierRuns:
+        inherited, explicit = node.facts.get(earlier_runs_fact(self.module.name), ({}, ()))
+        return EarlierRuns(inherited, frozenset(explicit))
+
+    def _detect(self, context: RunContext) -> Detection:
+        params, earlier, reason = self.params, self._earlier_runs(context.node), ""
+        if self.module is KUBE_NAT_CHAINS:
+            params = {**params, "node_name": params["node_name"] or context.node.hostname()}
+            reason = "" if earlier.params or params["takeover"] else _replaced_proxy(context)
+        return Detection(params, not_compared=reason) if reason else detect_options(
+            self.module, params, context, earlier, self.objects)
+
     def _build(self, found: Detection, context: RunContext) -> Dataplane:
         return self.module.build(found.params, found.objects, context)
 
     def _compare(self, node: NodeState, build: Build, warnings: list[str]) -> dict[str, Any]:
-        params = self.params
-        context = RunContext(RunOptions.from_params(params, check_mode=True), self.module.tables, node)
-        inherited, explicit = node.facts.get(earlier_runs_fact(self.module.name), ({}, ()))
-        if self.by_default and not inherited and not _expects_calico(context):
+        context = RunContext(RunOptions.from_params(self.params, check_mode=True), self.module.tables, node)
+        if self.by_default and not self._earlier_runs(node).params and not _expects_calico(context):
             warnings.append(Notice("calico-not-found", "the cluster has Calico, but this node has neither Felix nor "
                                    "its rules, so they are not compared. Set node_calico_nat: true to manage them, or "
                                    "false to leave them out"))
             return {"changed": False}
-        reason = ""
-        if self.module is KUBE_NAT_CHAINS:
-            params = {**params, "node_name": params["node_name"] or node.hostname()}
-            reason = "" if inherited or params["takeover"] else _replaced_proxy(context)
-        found = Detection(params, not_compared=reason) if reason else detect_options(
-            self.module, params, context, EarlierRuns(inherited, frozenset(explicit)), self.objects)
+        found = self._detect(context)
         result = result_of_run(found, context, warnings.append,
                                lambda: run(context, partial(build, found, context), warnings.append).result)
         if self.by_default and result["changed"]:

@@ -8,12 +8,18 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import REVERSE_PATH
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.causes import FIXES
+
 ERROR, DRIFT, UNKNOWN, INFO, WARNING = "error", "drift", "unknown", "info", "warning"
 OK, NOT_COMPARED, DIFFERS, FAILED = "ok", "not compared", "differs", "failed"
+#: Severities of the diagnosis. ``BROKEN`` is a verdict, too.
+BROKEN, NOTE = "broken", "note"
 #: The first of these severities that a node has decides its verdict.
-_VERDICTS = {ERROR: FAILED, DRIFT: DIFFERS, UNKNOWN: NOT_COMPARED}
+VERDICTS = {ERROR: FAILED, BROKEN: BROKEN, DRIFT: DIFFERS, UNKNOWN: NOT_COMPARED}
 
 _REWRITE = "Restart the program that manages these rules, or run metal.nodenet.apply where the collection does"
+_DELETE_FLOWS = "Delete the flows: conntrack -D -p udp --orig-dst ADDRESS"
 #: Severity and fix by code. Codes are public: never rename or remove one. docs/findings.md explains each.
 CODES = {
     "error": (ERROR, "Remove the cause that the message names, and run the audit again"),
@@ -41,6 +47,25 @@ CODES = {
     "changes-unknown": (WARNING, "Check the connection to the API server, and run the audit again"),
     "proxy-silent": (WARNING, "Check whether kube-proxy hangs"),
     "warning": (WARNING, "Check the object, option or rule that the message names"),
+    **{code: (BROKEN, fix) for code, fix in FIXES.items()},
+    "diverted": (BROKEN, "Delete or restrict the rule. A host port can be left over from a deleted pod"),
+    "unmasqueraded": (BROKEN, "Let packets with kube-proxy's mark reach its rule that masquerades them"),
+    "dead-flows": (BROKEN, _DELETE_FLOWS),
+    "old-flows": (WARNING, _DELETE_FLOWS),
+    "conntrack-full": (WARNING, "Raise conntrack.maxPerCore of kube-proxy, or find what opens so many connections"),
+    "leftover-mode": (WARNING, "Delete the rules of the other mode, or reboot the node"),
+    "competing-nat": (WARNING, "Delete the nat rules that are out of date"),
+    "pod-route": (WARNING, "Check the CNI on both nodes"),
+    "asymmetric-route": (WARNING, FIXES[REVERSE_PATH]),
+    "wrong-cluster-cidr": (WARNING, "Set clusterCIDR of kube-proxy to the network of the pods"),
+    "no-node-port-address": (WARNING, "Set nodePortAddresses of kube-proxy to the network of the nodes"),
+    "restricted": (NOTE, "Allow this traffic, unless that is intended"),
+    "redirected": (NOTE, "Delete the rule, unless it belongs to a proxy or a load balancer"),
+    "network-policy": (NOTE, "Use metal.nodenet.explain to check a certain pod"),
+    "no-endpoints": (NOTE, "Check the selector of the Service, and whether its pods are ready"),
+    "default-route": (NOTE, "Check that the gateway has routes to the pods"),
+    "uncertain": (NOTE, "Use metal.nodenet.explain with a real connection"),
+    "not-diagnosed": (NOTE, "Provide what the message names, or test the services with connections"),
 }
 #: Several modules report these in the same words.
 _ALL_MODULES = ("calico-not-planned", "calico-not-found", "changes-unknown")
@@ -81,7 +106,24 @@ def finding(code: str, module: str, evidence: str, subject: Sequence[str] = (), 
     return Finding(code, severity, module, tuple(subject[:_MAX_SUBJECTS]), total or len(subject), str(evidence), fix)
 
 
+def cause_key(found: Finding) -> Finding:
+    """Return what findings about the same cause have in common."""
+    return found._replace(subject=(), total=0)
+
+
+def merge_subjects(findings: Iterable[Finding]) -> dict[Finding, Finding]:
+    """Return one finding for each :func:`cause_key`, with the subjects of all."""
+    merged: dict[Finding, Finding] = {}
+    for one in findings:
+        known = merged.setdefault(cause_key(one), one)
+        if known != one:
+            names = sorted({*known.subject, *one.subject})
+            merged[cause_key(one)] = one._replace(subject=tuple(names[:_MAX_SUBJECTS]),
+                                                  total=max(len(names), known.total, one.total))
+    return merged
+
+
 def verdict_of(findings: Iterable[Finding]) -> str:
     """Return the verdict about a node."""
     severities = {one.severity for one in findings}
-    return next((verdict for severity, verdict in _VERDICTS.items() if severity in severities), OK)
+    return next((verdict for severity, verdict in VERDICTS.items() if severity in severities), OK)

@@ -8,12 +8,13 @@ from __future__ import annotations
 import base64
 import json
 import zlib
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison, earlier_runs_fact
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import with_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import NOTE, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import local_sources
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
@@ -60,16 +61,28 @@ def audit_node(request: AuditRequest) -> dict[str, Any]:
     if request.wanted == STATE:
         return {"state": _capture(kernel)}
     saved = lru_cache(maxsize=None)(SavedState)
-    results = {name: public_result(name, one.compare(saved(one.params["saves"]) if one.params["saves"] else kernel))
-               for name, one in request.comparisons().items()}
-    if request.wanted == STATE_ON_DRIFT and any(one["changed"] for one in results.values()):
+    results, suspect = {}, False
+    for name, one in request.comparisons().items():
+        node = saved(one.params["saves"]) if one.params["saves"] else kernel
+        result = one.compare(node)
+        diagnosis = one.diagnose(node, result)
+        results[name] = public_result(name, result, diagnosis)
+        suspect = suspect or result["changed"] or concerns_services(diagnosis)
+    if request.wanted == STATE_ON_DRIFT and suspect:
         return {"modules": results, "state": _capture(kernel)}
     return {"modules": results}
 
 
-def public_result(module: str, result: Mapping[str, Any]) -> dict[str, Any]:
+def concerns_services(diagnosis: Iterable[Finding]) -> bool:
+    """Return whether there is an alarm that a change of the cluster could explain."""
+    return any(one.subject and one.severity != NOTE for one in diagnosis)
+
+
+def public_result(module: str, result: Mapping[str, Any], diagnosis: Iterable[Finding] = ()) -> dict[str, Any]:
     """Convert a result of ``Comparison.compare`` to one with findings that JSON can hold."""
-    return {**with_findings(module, result, result["warnings"]), "warnings": list(map(str, result["warnings"]))}
+    public = with_findings(module, result, result["warnings"])
+    return {**public, "findings": [*public["findings"], *(one.to_json() for one in diagnosis)],
+            "warnings": list(map(str, result["warnings"]))}
 
 
 def pack(value: Any) -> str:

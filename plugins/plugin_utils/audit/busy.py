@@ -11,15 +11,17 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Mapping
-from functools import lru_cache
+from functools import lru_cache, partial
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
 from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import (
     STATE,
     STATE_ON_DRIFT,
     AuditRequest,
+    concerns_services,
     public_result,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
@@ -67,8 +69,9 @@ def audit_with_changes(request: AuditRequest, ask: Ask, log: ChangeLog, toleranc
         node = CapturedState(response["state"])
         log.refresh()
         reading = _compare(comparisons(), node, log, start) if log.changes else None
+        public = partial(_public, partial(_diagnose, comparisons(), node, log, start, end))
         if reading and not reading.differs:
-            return _public(reading.results)
+            return public(reading.results)
         known, problem = len(log.changes), log.wait_for(end)
         if not log.changes and not problem:
             if start >= log.start:
@@ -77,12 +80,12 @@ def audit_with_changes(request: AuditRequest, ask: Ask, log: ChangeLog, toleranc
             if reading is None or len(log.changes) > known:
                 reading = _compare(comparisons(), node, log, start)
             if not reading.differs:
-                return _public(reading.results)
+                return public(reading.results)
             if problem:
-                return _public(reading.results, Notice(
+                return public(reading.results, Notice(
                     "changes-unknown", f"the differences may be changes of the cluster during the audit: {problem}"))
             if earlier:
-                return _public({name: _without_unknown(one, earlier, reading) for name, one in comparisons().items()})
+                return public({name: _without_unknown(one, earlier, reading) for name, one in comparisons().items()})
             earlier = reading if start >= log.start else None
         time.sleep(tolerance if earlier and earlier.window.incomplete
                    else max(0, log.start + tolerance - time.monotonic()))
@@ -96,9 +99,23 @@ def _compare(comparisons: Mapping[str, Comparison], node: NodeState, log: Change
                                    for name, one in comparisons.items()})
 
 
-def _public(results: Results, *warnings: str) -> Results:
-    return {name: public_result(name, {**one, "warnings": [*one["warnings"], *warnings]})
-            for name, one in results.items()}
+def _diagnose(comparisons: Mapping[str, Comparison], node: NodeState, log: ChangeLog, start: float, end: float,
+              result: Mapping[str, Any]) -> list[Finding]:
+    """Diagnose the node. An alarm counts only after all changes up to the end of the read are known."""
+    comparison, known = comparisons[KUBE_PROXY], len(log.changes)
+    if comparison.params["cluster_sha256"] != log.sha256:
+        return comparison.diagnose(node, result)
+    findings = Window(comparison.objects or (), log.changes, start).diagnose(comparison, node, result)
+    if concerns_services(findings):
+        log.wait_for(end)
+    if len(log.changes) == known:
+        return findings
+    return Window(comparison.objects or (), log.changes, start).diagnose(comparison, node, result)
+
+
+def _public(diagnose: Callable[[Mapping[str, Any]], list[Finding]], results: Results, *warnings: str) -> Results:
+    return {name: public_result(name, {**one, "warnings": [*one["warnings"], *warnings]},
+                                diagnose(one) if name == KUBE_PROXY else ()) for name, one in results.items()}
 
 
 def _without_unknown(comparison: Comparison, first: _Reading, second: _Reading) -> dict[str, Any]:

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
@@ -46,6 +47,7 @@ class Window:
                 if change.how == LIST:
                     self.incomplete.add(group[0])
             objects[change.key] = change.value
+        #: The services that had several states.
         self._changed = {name for (name, _kind), states in self._states.items() if name and len(states) > 1}
         self._unchanged = [item for (name, _kind), states in self._states.items() if name and name not in self._changed
                            for item in states[0].values()]
@@ -59,6 +61,17 @@ class Window:
             if not results[-1]["changed"] and not results[-1].get("failed"):
                 return results[-1]
         return results[0]
+
+    def diagnose(self, comparison: Comparison, node: NodeState, result: Mapping[str, Any]) -> list[Finding]:
+        """Diagnose the node with the endpoints that did not change. The pods of others may have had no network."""
+        objects = []
+        for (_name, kind), states in self._states.items():
+            for key, item in states[-1].items():
+                if kind == "EndpointSlice" and len(states) > 1:
+                    item = {**item, "endpoints": [one for one in item.get("endpoints") or () if all(
+                        one in (state.get(key, {}).get("endpoints") or ()) for state in states)]}
+                objects.append(item)
+        return comparison._replace(objects=objects).diagnose(node, result, self._changed)
 
     def _other_objects(self, comparison: Comparison, node: NodeState) -> Iterator[list[Any]]:
         """Yield the states of all objects that belong to no service, the newest first."""

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import (
+    BROKEN,
     CODES,
     DIFFERS,
     DRIFT,
@@ -20,11 +21,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings impor
     FAILED,
     INFO,
     NOT_COMPARED,
+    NOTE,
     OK,
     UNKNOWN,
     WARNING,
     Finding,
+    cause_key,
     finding,
+    merge_subjects,
     verdict_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
@@ -33,9 +37,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 
 #: In this order, so that the problems are next to the summary at the end of the output.
-_VERDICTS = {OK: "ok", NOT_COMPARED: "not compared", DIFFERS: "differ", FAILED: "failed"}
+_VERDICTS = {OK: "ok", NOT_COMPARED: "not compared", DIFFERS: "differ", BROKEN: "broken", FAILED: "failed"}
 #: Lines do not name the module that every audit has.
 _MAIN = "kube_nat_chains"
+#: The texts of these warnings need no separate fix.
+_WITH_ADVICE = ("warning", "calico-not-found", "changes-unknown")
 _INDENT = " " * 14
 #: Number of names that a line shows.
 _MAX_NAMES = 6
@@ -55,13 +61,13 @@ class Verdict(NamedTuple):
 
     @property
     def lines(self) -> list[str]:
-        """One text for each finding."""
-        return [_line(one) for one in self.findings]
+        """One text for each finding, except those in ``Audit.causes``."""
+        return [_line(one) for one in self.findings if one.severity != BROKEN]
 
     @property
     def fixes(self) -> list[str]:
         """What to do, each once."""
-        return list(dict.fromkeys(one.fix for one in self.findings if one.severity != INFO))
+        return list(dict.fromkeys(one.fix for one in self.findings if one.severity not in (INFO, BROKEN)))
 
 
 class Audit(NamedTuple):
@@ -71,44 +77,55 @@ class Audit(NamedTuple):
 
     @property
     def groups(self) -> dict[Verdict, list[str]]:
-        """Hosts by their findings other than warnings."""
+        """Hosts by their findings other than warnings and notes."""
         groups: dict[Verdict, list[str]] = {}
         for host, (version, findings) in self.hosts.items():
-            key = Verdict(version, tuple(one for one in findings if one.severity != WARNING))
+            key = Verdict(version, tuple(cause_key(one) if one.severity == BROKEN else one for one in findings
+                                         if one.severity not in (WARNING, NOTE)))
             groups.setdefault(key, []).append(host)
         order = list(_VERDICTS)
         return dict(sorted(groups.items(), key=lambda one: (order.index(one[0].verdict), -len(one[1]), one[1][0])))
 
     @property
     def findings(self) -> dict[Finding, list[str]]:
-        """Hosts by finding."""
+        """Hosts by finding. Except for drift, one cause is one finding, with the subjects of all its hosts."""
+        merged = merge_subjects(one for found in self.hosts.values() for one in found.findings
+                                if one.severity in (BROKEN, WARNING, NOTE))
         hosts: dict[Finding, list[str]] = {}
         for host, found in self.hosts.items():
             for one in found.findings:
-                hosts.setdefault(one, []).append(host)
+                hosts.setdefault(merged.get(cause_key(one), one), []).append(host)
         return hosts
+
+    @property
+    def causes(self) -> dict[Finding, list[str]]:
+        """Hosts by what breaks services, and by note."""
+        findings = self.findings
+        return {one: findings[one] for severity in (BROKEN, NOTE) for one in findings if one.severity == severity}
 
     @property
     def warnings(self) -> dict[str, list[str]]:
         """Hosts by warning."""
-        return {_line(one): hosts for one, hosts in self.findings.items() if one.severity == WARNING}
+        return {_line(one) + f". Fix: {one.fix}" * (not one.module and one.code not in _WITH_ADVICE): hosts
+                for one, hosts in self.findings.items() if one.severity == WARNING}
 
     @property
     def differing(self) -> list[str]:
         """Hosts on which at least one module found a difference."""
-        return self._hosts_with(DRIFT)
+        return self.hosts_with(DRIFT)
 
     @property
     def failed(self) -> list[str]:
         """Hosts on which at least one module failed."""
-        return self._hosts_with(ERROR)
+        return self.hosts_with(ERROR)
 
     @property
     def counts(self) -> dict[str, int]:
         """The number of hosts by verdict."""
         return {verdict: sum(one.verdict == verdict for one in self.hosts.values()) for verdict in _VERDICTS}
 
-    def _hosts_with(self, severity: str) -> list[str]:
+    def hosts_with(self, severity: str) -> list[str]:
+        """Return the hosts that have a finding of this severity."""
         return [host for host, found in self.hosts.items() if any(one.severity == severity for one in found.findings)]
 
 
@@ -143,8 +160,12 @@ def format_audit(audit: Audit, width: int) -> list[str]:
         lines += wrap(compact_hosts(hosts), width, f"{found.verdict:<14}{found.version or '-':<12}", " " * 26)
         for line in found.lines:
             lines += wrap(line, width, _INDENT, _INDENT + "  ")
-    if audit.warnings:
+    if audit.warnings or audit.causes:
         lines.append("")
+    for cause, hosts in audit.causes.items():
+        lines += wrap(f"{compact_hosts(hosts)}: {_line(cause)}", width, f"{cause.severity}: ", "  ")
+        if cause.severity == BROKEN:
+            lines += wrap(f"{cause.fix} [{cause.code}]", width, "  Fix: ", "    ")
     for text, hosts in audit.warnings.items():
         lines += wrap(f"{compact_hosts(hosts)}: {text}", width, "warning: ", "  ")
     return [*map(printable, lines), "", format_summary(audit)]

@@ -1,0 +1,66 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Checks whether services work on a node, apart from the question whether kube-proxy's own rules are right."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterator
+
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.all_rules import read_all_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.configuration import (
+    endpoint_findings,
+    leftover_findings,
+    option_findings,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.delivery import delivery_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding, merge_subjects
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.flows import capacity_findings, flow_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.routes import route_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.view import NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import cluster_for, options_for
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
+
+
+def diagnose(found: Detection, context: RunContext, changing: Collection[str] = ()) -> list[Finding]:
+    """Return the findings. Raises ``NetfilterError`` and ``ValueError`` for invalid input.
+
+    ``found``: the options of ``kube_nat_chains``. ``changing``: the services that have changed during the audit.
+    """
+    cluster, node = cluster_for(found.params, found.objects, []), context.node
+    options = options_for(found.params, cluster, context)
+    pools = [str(one["spec"].get("cidr")) for one in found.objects or ()
+             if one.get("kind") == "IPPool" and isinstance(one.get("spec"), dict)
+             and "Workload" in (one["spec"].get("allowedUses") or ["Workload"])]
+    addresses = [*options.local_addresses, *options.node_ips.values()]
+    findings = list(capacity_findings(node.network().get("sysctls", {})))
+    for family in (one for one in context.families() if cluster.ports[one]):
+        try:
+            rules, notes = read_all_rules(node, family, addresses)
+            findings += [finding("not-diagnosed", "", text) for text in notes]
+            view = NodeView(rules, cluster, options, found.params["mode"] == NFTABLES, pools)
+            findings += _of_family(view, node, changing) if view.has_own_rules else ()
+        except NetfilterError as error:
+            findings.append(finding("not-diagnosed", "", f"{family}: {error}"))
+    return list(merge_subjects(findings).values())
+
+
+def _of_family(view: NodeView, node: NodeState, changing: Collection[str]) -> Iterator[Finding]:
+    routing = view.rules.routing
+    yield from leftover_findings(view, node)
+    yield from endpoint_findings(view, changing)
+    if routing and not view.pod_routes:
+        # Its CNI has not started, or the node is not meant to reach pods.
+        yield finding("not-diagnosed", "", f"delivery is not checked, because no {view.family} route leads to pods")
+        return
+    if not node.network():
+        yield finding("not-diagnosed", "", "saved files have no routes, sysctls and flows, so only rules are checked")
+    yield from option_findings(view)
+    yield from delivery_findings(view)
+    if routing:
+        yield from route_findings(view, routing)
+    yield from flow_findings(view, node, changing)

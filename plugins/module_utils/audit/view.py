@@ -1,0 +1,173 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the checks of a diagnosis share: a node in one address family, and the services that it should deliver."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from contextlib import suppress
+from dataclasses import replace
+from functools import cached_property
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES, owns
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY, ProxyOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.topology import select_endpoints
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6, Table
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    Ranges,
+    contains,
+    intersect,
+    single,
+    subtract,
+    union,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import RECEIVED
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
+    LOOPBACK,
+    address_number,
+    network_ranges,
+)
+
+#: Kinds of frontends.
+CLUSTER_IP, NODE_PORT, EXTERNAL_IP = "cluster IP", "node port", "external IP"
+#: Kinds of endpoints. ``OTHER_HOST``: a node's own address, or one outside of the cluster.
+LOCAL_POD, REMOTE_POD, OTHER_HOST = "local pod", "remote pod", "other host"
+
+
+class Delivery(NamedTuple):
+    """One frontend of a service port with one of its endpoints."""
+
+    port: ServicePort
+    endpoint: Endpoint
+    frontend_kind: str
+    endpoint_kind: str
+    #: Address and port of the frontend, and those of the endpoint.
+    values: tuple[int, int, int, int]
+
+
+class NodeView:
+    """A node and its cluster in one address family."""
+
+    def __init__(self, rules: RuleSet, cluster: Cluster, options: ProxyOptions, is_nftables: bool,
+                 pools: Iterable[str]) -> None:
+        """``pools``: networks of pods besides those in the Nodes."""
+        self.rules, self.cluster, self.options, self.is_nftables = rules, cluster, options, is_nftables
+        self.family = rules.family
+        self.services = service_ports(cluster, options, self.family)
+        self.node_addresses = self.addresses(text for node in cluster.nodes.values() for text in node.addresses)
+        #: The networks of pods that objects of the cluster name.
+        self.assigned = self.addresses([*pools, *(text for node in cluster.nodes.values() for text in node.pod_cidrs)])
+        configured = self.addresses(options.cidrs)
+        self.pod_networks = union([self.assigned, () if intersect(configured, self.node_addresses) else configured])
+        self._hosts = union([self.node_addresses, rules.local])
+        #: The names of kube-proxy's iptables tables in ``rules``, by their kind.
+        self._own_tables = {} if is_nftables else {
+            name.partition(" ")[0]: name for name, table in rules.iptables.items() if "KUBE-SERVICES" in table.chains}
+        self._owns = {name: owns(kind, False, False) for kind, name in self._own_tables.items() if kind in TABLES}
+
+    def addresses(self, texts: Iterable[str]) -> Ranges:
+        """Return the addresses of those networks that belong to the family."""
+        found = []
+        for text in texts:
+            with suppress(ValueError):
+                found += [network_ranges(text)] if (":" in text) == (self.family == IPV6) else []
+        return union(found)
+
+    @property
+    def has_own_rules(self) -> bool:
+        """Whether the node has service rules in the mode that is audited."""
+        return TABLE in self.rules.tables if self.is_nftables else "nat" in self._own_tables
+
+    def is_own(self, table: str, chain: str) -> bool:
+        """Return whether the audit compares a chain with kube-proxy's desired state."""
+        return table == TABLE if self.is_nftables else table in self._owns and self._owns[table](chain)
+
+    def is_programmed(self, address: int) -> bool:
+        """Return whether the service rules on the node lead to an address. Otherwise, its pod may be gone."""
+        return any(self.is_own(table, chain) for table, chain, _rule in self.rules.translations(single(address)))
+
+    def rules_for(self, delivery: Delivery) -> RuleSet:
+        """Return the rules of the node, with kube-proxy's desired rules for a cluster with only this delivery.
+
+        So neither drift nor later changes of the cluster matter, and the time does not grow with the cluster.
+        """
+        port = delivery.port._replace(sticky_max_age_seconds=0, load_balancer_source_ranges=(), hints_enabled=False)
+        one = Cluster(self.cluster.version, {}, {self.family: (port,)}, {self.family: {port.key: [delivery.endpoint]}},
+                      frozenset(), ())
+        if self.is_nftables:
+            own, _warnings = desired_table(one, self.options, self.family)
+            return self.rules.with_tables({**self.rules.tables, TABLE: own})
+        desired = desired_state(one, self.options, self.family)[0].tables
+        return self.rules.with_tables({**self.rules.tables, **{
+            name: Table({**table.chains, **desired[name.partition(" ")[0]].chains}, table.policies)
+            for name, table in self._other_chains.items()}})
+
+    @cached_property
+    def _other_chains(self) -> dict[str, Table]:
+        return {name: Table({chain: rules for chain, rules in table.chains.items() if not self._owns[name](chain)},
+                            table.policies) for name, table in self.rules.iptables.items() if name in self._owns}
+
+    @cached_property
+    def node_port_address(self) -> int | None:
+        """An address of the node that accepts node ports, if possible the primary one."""
+        options = self.options
+        if self.is_nftables and not options.nodeport_addresses:
+            options = replace(options, nodeport_addresses=[PRIMARY])
+        accepting = subtract(self.rules.local, union([LOOPBACK[self.family], self.addresses(["fe80::/10"])]))
+        if options.nodeport_networks(self.family):
+            accepting = intersect(accepting, self.addresses(options.nodeport_ips(self.family)))
+        found = (intersect(accepting, self.addresses(options.node_ips.values()))
+                 or subtract(accepting, self.pod_networks))
+        return found[0] if found else None
+
+    @cached_property
+    def deliveries(self) -> list[Delivery]:
+        """Each frontend with each ready endpoint that it uses on this node."""
+        found = []
+        for port, endpoints in zip(self.services.ports, self.services.endpoints):
+            selected = select_endpoints(port, endpoints, self.options)
+            for kind, address, number in self.frontends(port):
+                only_local = port.internal_policy_local if kind == CLUSTER_IP else port.external_policy_local
+                for one in selected.local if only_local else selected.cluster:
+                    if one.ready:
+                        target = address_number(one.ip)
+                        found.append(Delivery(port, one, kind, self._kind(one, target),
+                                              (address, number, target, int(one.target.rpartition(":")[2]))))
+        return found
+
+    def frontends(self, port: ServicePort) -> Iterator[tuple[str, int, int]]:
+        """Yield kind, address and port of each frontend."""
+        yield CLUSTER_IP, address_number(port.cluster_ip), port.port
+        if port.node_port and self.node_port_address is not None:
+            yield NODE_PORT, self.node_port_address, port.node_port
+        for address in dict.fromkeys(port.external_ips + port.load_balancer_vips):
+            yield EXTERNAL_IP, address_number(address), port.port
+
+    def _kind(self, endpoint: Endpoint, address: int) -> str:
+        if contains(self._hosts, address) or not (endpoint.node_name or contains(self.pod_networks, address)):
+            return OTHER_HOST
+        return LOCAL_POD if endpoint.node_name == self.options.node_name else REMOTE_POD
+
+    @cached_property
+    def pod_endpoints(self) -> dict[int, str]:
+        """The node of each pod that this node delivers to, by address."""
+        return {one.values[2]: one.endpoint.node_name for one in self.deliveries if one.endpoint_kind != OTHER_HOST}
+
+    @cached_property
+    def pod_routes(self) -> list[Route]:
+        """The routes that lead to pods, except default routes."""
+        pods = union([self.pod_networks, *(single(one) for one in self.pod_endpoints
+                                           if not contains(self.pod_networks, one))])
+        return [one for one in (self.rules.routing.routes if self.rules.routing else ()) if one.type not in RECEIVED
+                and not one.network.endswith("/0") and intersect(network_ranges(one.network), pods)]
