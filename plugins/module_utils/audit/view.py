@@ -110,7 +110,8 @@ class NodeView:
             return self.rules.with_tables({**self.rules.tables, TABLE: own})
         desired = desired_state(one, self.options, self.family)[0].tables
         return self.rules.with_tables({**self.rules.tables, **{
-            name: Table({**table.chains, **desired[name.partition(" ")[0]].chains}, table.policies)
+            name: table._replace(chains={**table.chains, **{
+                chain: found.rules for chain, found in desired[name.partition(" ")[0]].chains.items()}})
             for name, table in self._other_chains.items()}})
 
     @cached_property

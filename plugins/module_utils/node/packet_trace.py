@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import list_flows
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS, family_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
@@ -41,6 +41,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     ANY,
+    LOOPBACK_INTERFACE,
+    complement,
     interface_names,
     only,
     single,
@@ -53,6 +55,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.tree impo
 #: The value of ``source`` for a process on the node.
 _THIS_NODE = "node"
 _MOST_ENDS = 4000
+#: The interfaces that can lead to other hosts.
+_OTHER_HOSTS = complement(LOOPBACK_INTERFACE)
 
 
 def trace_arguments() -> dict[str, dict[str, Any]]:
@@ -97,6 +101,10 @@ def trace_state(node: NodeState, params: Mapping[str, Any]) -> dict[str, Any]:
         source = subtract(packets.source, rules.received) or packets.source
         packets = packets._replace(source=source, in_interface=(
             packets.in_interface if params["in_interface"] else arrival_interface(rules, source)))
+        if packets.in_interface == ANY:
+            packets = packets._replace(in_interface=_OTHER_HOSTS)
+    if packets.out_interface == ANY and not rules.routing:
+        packets = packets._replace(out_interface=_OTHER_HOSTS)
     first = _in_existing_flow(rules, packets) if node.is_live else Branch(packets)
     if first.request:
         notes.append("The packet belongs to an existing flow, so it is translated as before, whatever the rules say")
@@ -130,7 +138,7 @@ def _packets(params: Mapping[str, Any], family: str) -> Packets:
     def addresses(name: str) -> Any:
         text = params[name]
         if text in (None, _THIS_NODE):
-            return ANY
+            return 0, 1 << BITS[family]
         if family_of(text.partition("/")[0]) != family:
             raise NetfilterError(f"{name}: {short_repr(text)} is not an {family} address or network")
         return network_ranges(text)

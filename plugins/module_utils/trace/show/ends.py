@@ -81,7 +81,7 @@ def trace_summary(host: Host, endings: Sequence[Ending]) -> list[str]:
             continue
         found = distinctions(host, group, endings)
         subjects = found or {name: "" for one in group[:1] for name in distinctions(host, [one], endings)}
-        details = f" ({', '.join(found.values())})" if found else ""
+        details = f" ({', '.join(value.replace(name, 'it') for name, value in found.items())})" if found else ""
         lines.append(f"depends on {' and '.join(subjects) or 'what the kernel selects'}: {text}{details}")
     return lines
 

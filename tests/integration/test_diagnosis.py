@@ -1,0 +1,204 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The audit names what breaks services besides kube-proxy's own rules, and raises no alarm about what may be meant."""
+
+from __future__ import annotations
+
+import json
+import socket
+from contextlib import ExitStack
+
+import pytest
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible_collections.metal.nodenet.plugins.module_utils.audit import delivery
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.flows import capacity_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
+from ansible_collections.metal.nodenet.plugins.module_utils.node.packet_trace import trace_state
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from support.builders import endpoint, endpoint_slice, kubernetes_node, service
+from support.felix import ARGUMENTS
+from support.fleet import Fleet
+from support.kernel_trace import inside
+from support.node import node
+from support.pod_network import PodNetwork
+
+#: node-2 has its pod at the address of the client, so that requests to it are answered.
+LOCAL, REMOTE = "10.244.2.5", "10.245.0.5"
+WEB, FAR, DNS = "default/web:http", "default/far:http", "default/dns:http"
+ALL = [DNS, FAR, WEB]
+
+
+def objects(more=0):
+    items = [{**kubernetes_node(f"node-{at}", addresses=[{"type": "InternalIP", "address": address}]),
+              "spec": {"podCIDRs": [f"10.{243 + at}.0.0/16"]}}
+             for at, address in ((1, "192.0.2.11"), (2, "192.0.2.99"))]
+    services = [("web", LOCAL, "TCP"), ("far", REMOTE, "TCP"), ("dns", LOCAL, "UDP"),
+                *((f"app{at}", f"10.245.1.{at + 1}", "TCP") for at in range(more))]
+    for at, (name, address, protocol) in enumerate(services, 1):
+        items += [service(name, clusterIP=f"10.96.0.{at}", type="NodePort",
+                          ports=[{"name": "http", "port": 80, "protocol": protocol, "nodePort": 30000 + at}]),
+                  endpoint_slice(endpoint(address, node="node-1" if address == LOCAL else "node-2"), name=name,
+                                 service_name=name, protocol=protocol)]
+    return items
+
+
+class Site:
+    """A node with two pods, and its cluster."""
+
+    def __init__(self, network, folder):
+        self.node, self.pod, self.folder = network.node, network.pod_nodes[0], folder
+        self.options = {"cluster": str(folder / "cluster.json"), "node_name": "node-1", "layout": "1.36",
+                        "detect_local": {"cidrs": ["10.244.0.0/15"]}, "families": ["ipv4"], **self.node.options}
+
+    def apply(self, items, **options):
+        self.items, self.options = items, {**self.options, **options}
+        (self.folder / "cluster.json").write_text(json.dumps({"kind": "List", "items": items}))
+        assert not self.node.module(**self.options).get("failed")
+
+    def run(self, script):
+        self.node.exec("sh", "-ec", script.replace("iptables ", "iptables-nft "))
+
+    def findings(self, changing=()):
+        """Return the findings by code. They must be the same for the kernel and for its capture."""
+        params = ArgumentSpecValidator(**ARGUMENTS["kube_nat_chains"]).validate(self.options).validated_parameters
+        comparison = Comparison(KUBE_NAT_CHAINS, {**params, "cluster": self.options["cluster"]}, self.items)
+        found, captured = inside(self.node, lambda: (comparison.diagnose(KernelState(), {}, changing),
+                                                     capture(KernelState())))
+        assert comparison.diagnose(CapturedState(json.loads(json.dumps(captured))), {}, changing) == found
+        return {one.code: one for one in found}
+
+
+@pytest.fixture(params=["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
+def site(request, tmp_path):
+    with ExitStack() as stack:
+        one = stack.enter_context(node("nft", request.param))
+        one.add_interface("eth0", ["192.0.2.11/24"])
+        network = stack.enter_context(PodNetwork(one, 2))
+        network.client.ip("addr", "add", REMOTE, "dev", "lo")
+        stack.enter_context(network.client.listen(REMOTE, 8080))
+        stack.enter_context(network.pod_nodes[1].listen(LOCAL, 8080))
+        found = Site(network, tmp_path)
+        found.run("ip route add default via 192.0.2.1; ip route add 10.245.0.0/16 via 192.0.2.99")
+        found.apply(objects())
+        yield found
+
+
+def firewall(hook, rule):
+    return f"nft 'table inet guard {{ chain c {{ type filter hook {hook}; {rule}; }}; }}'"
+
+
+def connects(host, address, seconds):
+    try:
+        inside(host, lambda: socket.create_connection((address, 80), seconds).close())
+    except OSError:
+        return False
+    return True
+
+
+@pytest.mark.parametrize(("fault", "code", "words", "services"), [
+    ("sysctl net.ipv4.ip_forward=0", "forwarding-off", "net.ipv4.ip_forward is 0", ALL),
+    ("iptables -P FORWARD DROP", "blocked", "the policy DROP in chain FORWARD of table filter", ALL),
+    ("iptables-legacy -w -A FORWARD -d 10.245.0.0/16 -p tcp --dport 8080 -j REJECT", "blocked", "rejected by", [FAR]),
+    (firewall("forward priority 9", "tcp sport 8080 drop"), "blocked", "replies are dropped", [FAR, WEB]),
+    (firewall("prerouting priority raw", "ip daddr 10.96.0.2 notrack"), "untracked", "table inet guard", [FAR]),
+    (firewall("prerouting priority raw", "tcp sport 8080 notrack"), "untracked", "replies are untracked", [FAR, WEB]),
+    ("nft 'table ip old { chain c { type nat hook prerouting priority -110; ip daddr 10.96.0.2 dnat to 10.9.9.9; }; }'",
+     "diverted", "dnat to 10.9.9.9", [FAR]),
+    ("ip route add blackhole 10.245.0.0/24", "no-route", "blackhole 10.245.0.0/24", [FAR]),
+    ("ip rule add pref 7 to 10.245.0.0/24 prohibit", "no-route", "routing rule 7", [FAR]),
+])
+def test_outages(site, fault, code, words, services):
+    assert connects(site.pod, "10.96.0.2", 30)
+    site.run(fault)
+    assert not connects(site.pod, "10.96.0.2", 0.2)
+    found = site.findings()[code]
+    assert (found.severity, list(found.subject)) == ("broken", services)
+    assert words in found.evidence
+
+
+@pytest.mark.parametrize(("change", "codes"), [
+    ("true", []),
+    (firewall("prerouting priority -150", "tcp dport 30000-32767 drop"), ["restricted"]),
+    (f"iptables -N cali-tw-a; iptables -A cali-tw-a -j DROP; iptables -I FORWARD -d {LOCAL} -p udp -j cali-tw-a",
+     ["network-policy"]),
+    (firewall("forward priority 9", "limit rate over 1000/second drop"), ["uncertain"]),
+    (firewall("forward priority 9", "ip saddr 10.244.2.5 ct state new drop"), []),
+    ("ip route replace default via 192.0.2.99; ip route del 10.245.0.0/16", ["default-route"]),
+])
+def test_what_may_be_intended_is_only_noted(site, change, codes):
+    site.run(change)
+    assert connects(site.pod, "10.96.0.2", 30)
+    assert {code: one.severity for code, one in site.findings().items()} == dict.fromkeys(codes, "note")
+
+
+@pytest.mark.parametrize(("change", "code"), [
+    ("ip route del 10.245.0.0/16; ip route add 10.245.9.0/24 via 192.0.2.99", "pod-route"),
+    (firewall("forward priority 9", "meta mark set 0"), "unmasqueraded"),
+    ("ip link add eth1 up type veth; ip addr add 198.51.100.1/30 dev eth1; ip route add 192.0.2.50 dev eth1;"
+     "sysctl net.ipv4.conf.eth0.rp_filter=1 net.ipv4.conf.all.rp_filter=0", "asymmetric-route"),
+    ("ip link add vx up type vxlan id 1 dstport 8472; ip addr add 10.244.0.0/32 dev vx;"
+     "ip route replace 10.245.0.0/16 via 10.245.0.0 dev vx onlink; iptables -A INPUT -p udp --dport 8472 -j DROP",
+     "blocked"),
+])
+def test_ways_to_other_hosts(site, change, code):
+    site.run(change)
+    assert {name: FAR in one.subject for name, one in site.findings().items()} == {code: True}
+
+
+@pytest.mark.parametrize(("options", "code"), [
+    ({"detect_local": {"cidrs": ["172.16.0.0/16"]}}, "wrong-cluster-cidr"),
+    ({"nodeport_addresses": ["203.0.113.0/24"]}, "no-node-port-address")])
+def test_options_that_contradict_the_cluster(site, options, code):
+    site.apply(objects(), **options)
+    assert list(site.findings()) == [code]
+
+
+def test_flows_count_unless_their_service_is_changing(site):
+    site.run("conntrack -I -p udp -s 10.244.1.5 -d 10.96.0.3 --sport 4000 --dport 80 -r 10.244.9.9 -q 10.244.1.5 "
+             "--reply-port-src 8080 --reply-port-dst 4000 -t 600")
+    assert site.findings()["dead-flows"].subject == (DNS,)
+    assert site.findings(changing={"default/dns"}) == {}
+    traced = inside(site.node, lambda: trace_state(KernelState(), {
+        "source": "10.244.1.5", "source_port": 4000, "protocol": "udp", "destination": "10.96.0.3",
+        "destination_port": 80}))
+    assert [one["endpoint"] for one in traced["ends"]] == ["10.244.9.9:8080"]
+
+
+def test_a_pod_that_only_an_old_cluster_file_has_is_no_outage(site):
+    site.run("ip route add blackhole 10.245.1.0/24")
+    site.items = objects(more=1)
+    assert site.findings() == {}
+
+
+def test_one_service_among_many_is_found_with_few_traces(site, monkeypatch):
+    site.apply(objects(more=200))
+    site.run("iptables -I FORWARD -d 10.245.1.151 -j DROP")
+    monkeypatch.setattr(delivery, "MOST_TRACED", 12)
+    assert {code: one.subject for code, one in site.findings().items()} == {"blocked": ("default/app150:http",)}
+    monkeypatch.setattr(delivery, "MOST_TRACED", 1)
+    assert list(site.findings()) == ["not-diagnosed"]
+
+
+@pytest.mark.parametrize(("count", "codes"), [("899", []), ("900", ["conntrack-full"])])
+def test_a_nearly_full_conntrack_table(count, codes):
+    # The size of the table belongs to the whole machine, so a test must not change it.
+    sysctls = {"net.netfilter.nf_conntrack_count": count, "net.netfilter.nf_conntrack_max": "1000"}
+    assert [one.code for one in capacity_findings(sysctls)] == codes
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("site", ["iptables"], indirect=True)
+def test_the_playbook_reports_a_cause_once_and_fails_unless_it_is_accepted(site):
+    site.run("iptables -I FORWARD -p tcp --dport 8080 -j DROP")
+    fleet = Fleet(site.folder, dict.fromkeys(("node1", "node2"), site.node), node_name="node-1",
+                  nodenet_cluster_file="cluster.json", kube_nat_families=["ipv4"], kube_nat_layout="1.36")
+    fleet.playbook("verify", nodenet_ignore=[{"code": "blocked", "subject": "*/far"}]).failed(
+        "Broken: node[1-2].", "2 nodes: 2 broken", "Ignored findings: 1")
+    assert [(one["subject"], one["nodes"]) for one in fleet.read(".nodenet/verify.json")["findings"]
+            if one["severity"] == "broken"] == [([WEB], ["node1", "node2"])]
+    assert "2 nodes: 2 broken" in fleet.playbook("verify", nodenet_fail_on="differs,failed").ok().stdout
+    assert "2 nodes: 2 ok" in fleet.playbook("verify", nodenet_ignore=["blocked"]).ok().stdout
+    fleet.playbook("verify", nodenet_ignore=["bloked"]).failed("ignore[0] (nodenet_ignore): there is no code 'bloked'")
