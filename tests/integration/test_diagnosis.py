@@ -15,11 +15,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit import deliver
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.flows import capacity_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
+from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node.packet_trace import trace_state
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from support.builders import endpoint, endpoint_slice, kubernetes_node, service
-from support.felix import ARGUMENTS
 from support.fleet import Fleet
 from support.kernel_trace import inside
 from support.node import node

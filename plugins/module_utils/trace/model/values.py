@@ -14,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addr
     parse_address,
     parse_network,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, single
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, Ranges, single
 
 _PROTOCOLS = {"icmp": 1, "igmp": 2, "tcp": 6, "udp": 17, "dccp": 33, "ipv6": 41, "gre": 47, "esp": 50, "ah": 51,
               "ipv6-icmp": 58, "icmpv6": 58,
@@ -52,6 +52,8 @@ def port_range(text: str) -> Ranges:
 
 def address_range(text: str) -> Ranges:
     """Return the addresses of a network, or of a range such as ``192.0.2.1-192.0.2.9``. Raises ``ValueError``."""
+    if text in ("0.0.0.0/0", "::/0"):
+        return ANY
     first, _dash, last = text.partition("-")
     return (network_ranges(first)[0], network_ranges(last)[1]) if last else network_ranges(first)
 
