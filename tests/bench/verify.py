@@ -21,6 +21,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 import resource
 
+from bench.diagnosis import add_pod_network
 from support.fleet import Fleet, cluster
 from support.node import node
 
@@ -37,6 +38,7 @@ def main(*sizes):
         objects = cluster([f"10.244.1.{number}" for number in range(5, 10)], services=100, nodes=())
         objects["items"] += [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}} for name in hosts]
         with node() as one, tempfile.TemporaryDirectory() as folder:
+            add_pod_network(one, ["10.244.1.5", "10.244.1.6"], ["10.244.0.0/16"])
             fleet = Fleet(Path(folder), dict.fromkeys(hosts, one), node_name="{{ inventory_hostname }}",
                           nodenet_cluster_file="cluster.json", node_calico_nat=True)
             fleet.role("node", "--limit=node1", tasks_from="modules", node_remember=False,
@@ -47,7 +49,9 @@ def main(*sizes):
                 ping = ping or cpu / size
                 print(_ROW.format(size, name, f"{seconds:.1f}", f"{cpu:.1f}", f"{cpu / size:.3f}",
                                   f"{cpu / size / ping:.2f}", f"{memory:.0f}"), flush=True)
-            assert fleet.read(".nodenet/verify.json")["counts"]["ok"] == size
+            report = fleet.read(".nodenet/verify.json")
+            assert report["counts"]["ok"] == size
+            assert "not-diagnosed" not in {found["code"] for found in report["findings"]}
 
 
 def _measure(folder, playbook):

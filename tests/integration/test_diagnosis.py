@@ -51,7 +51,7 @@ class Site:
     def __init__(self, network, folder):
         self.node, self.pod, self.folder = network.node, network.pod_nodes[0], folder
         self.options = {"cluster": str(folder / "cluster.json"), "node_name": "node-1", "layout": "1.36",
-                        "detect_local": {"cidrs": ["10.244.0.0/15"]}, "families": ["ipv4"], **self.node.options}
+                        "detect_local": {"cidrs": ["10.244.0.0/15"]}, **self.node.options}
 
     def apply(self, items, **options):
         self.items, self.options = items, {**self.options, **options}
@@ -121,7 +121,7 @@ def test_outages(site, fault, code, words, services):
 
 @pytest.mark.parametrize(("change", "codes"), [
     ("true", []),
-    (firewall("prerouting priority -150", "tcp dport 30000-32767 drop"), ["restricted"]),
+    (firewall("prerouting priority -150", "ct state new tcp dport 30000-32767 drop"), ["restricted"]),
     (f"iptables -N cali-tw-a; iptables -A cali-tw-a -j DROP; iptables -I FORWARD -d {LOCAL} -p udp -j cali-tw-a",
      ["network-policy"]),
     (firewall("forward priority 9", "limit rate over 1000/second drop"), ["uncertain"]),
@@ -194,7 +194,8 @@ def test_a_nearly_full_conntrack_table(count, codes):
 def test_the_playbook_reports_a_cause_once_and_fails_unless_it_is_accepted(site):
     site.run("iptables -I FORWARD -p tcp --dport 8080 -j DROP")
     fleet = Fleet(site.folder, dict.fromkeys(("node1", "node2"), site.node), node_name="node-1",
-                  nodenet_cluster_file="cluster.json", kube_nat_families=["ipv4"], kube_nat_layout="1.36")
+                  nodenet_cluster_file="cluster.json", kube_nat_layout="1.36",
+                  kube_nat_detect_local=site.options["detect_local"])
     fleet.playbook("verify", nodenet_ignore=[{"code": "blocked", "subject": "*/far"}]).failed(
         "Broken: node[1-2].", "2 nodes: 2 broken", "Ignored findings: 1")
     assert [(one["subject"], one["nodes"]) for one in fleet.read(".nodenet/verify.json")["findings"]

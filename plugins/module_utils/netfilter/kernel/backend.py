@@ -34,7 +34,7 @@ _CHAIN_PREFIXES = ("KUBE-", "cali-")
 #: See :func:`merge_backends`.
 LEGACY_SUFFIX = " (legacy)"
 
-_TABLE_NAMES_FILE = {"ipv4": "/proc/net/ip_tables_names", "ipv6": "/proc/net/ip6_tables_names"}
+_TABLE_NAMES_FILE = {"ipv4": "/proc/thread-self/net/ip_tables_names", "ipv6": "/proc/thread-self/net/ip6_tables_names"}
 
 
 class CurrentRules(NamedTuple):
