@@ -36,9 +36,9 @@ unexport PYTHONDONTWRITEBYTECODE
 
 help:
 	@echo "make demo       Show what the collection does, on a simulated node. 1 minute, needs root"
-	@echo "make test       Run before each change: fast checks and tests, the demo, one scenario. 25 minutes, needs root"
+	@echo "make test       Run before each change: fast checks and tests, the demo, one scenario. Needs root"
 	@echo "make slow       Run the other static checks, and the slow tests, which include the legacy backend. Needs root"
-	@echo "make test-all   Run all tests and checks: test, all static checks, slow tests, versions. 1 hour, needs root"
+	@echo "make test-all   Run all tests and checks: test, all static checks, slow tests, versions. Needs root"
 	@echo "make lint       Run all static checks: style, types, documentation, build. 5 minutes"
 	@echo
 	@echo "make molecule   Run all scenarios on podman containers. 20 minutes, needs root"
@@ -53,7 +53,7 @@ help:
 	@echo "make mutations  Test the scenarios: each must detect faults built into the collection. 1 hour, needs root"
 	@echo "                Run some: SCENARIO=kube_nat"
 	@echo "make fuzz       Test with EXAMPLES=5000 random inputs for each property. Hours, needs root"
-	@echo "make bench      Measure the performance. 25 minutes, needs root. Run some: BENCH=\"kernel fleet\""
+	@echo "make bench      Measure the performance. Needs root. Run some: BENCH=\"kernel fleet\""
 	@echo
 	@echo "make setup      Install what these commands need: missing Debian packages, and Python packages in"
 	@echo "                $(VENV). All commands do this first"

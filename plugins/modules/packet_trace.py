@@ -13,17 +13,17 @@ version_added: 0.1.0
 author:
   - the metal.nodenet authors (@metal-nodenet)
 description:
-  - Evaluates all iptables rules of a node for a packet, also those of other programs, and returns each rule that it
-    meets, why the rule matched or did not, and where the packet arrives. It sends no packet and changes nothing.
-  - If kube-proxy or M(metal.nodenet.kube_nat_chains) uses nftables mode, its tables are evaluated too. Other tables of
-    nftables are not. RV(notes) names them if packets meet their rules.
+  - Follows a request and its reply through a node, and returns each rule that they meet, why the rule matched or did
+    not, and where they arrive. It sends no packet and changes nothing.
+  - It evaluates both backends of iptables, ipsets, all tables of nftables, routes, routing rules, and the sysctls for
+    forwarding, reverse path filtering and bridges.
   - Packets that the options leave open, for example because O(source) is not set, are treated as a set. The trace has a
     branch for each part of them that the rules treat differently.
   - Rules that pick an endpoint at random also lead to branches, with their shares.
   - If a condition cannot be evaluated, such as the owner of a process, the trace has a branch for both answers, and
     names the condition. It never guesses.
-  - The trace is that of a client that has not connected before (session affinity), and whose packets arrive on the
-    interface that leads to it.
+  - The trace is that of a client that has not connected before (session affinity). With O(source) and
+    O(source_port), it uses an existing flow.
 options:
   destination:
     description:
@@ -41,8 +41,8 @@ options:
     default: tcp
   source:
     description:
-      - Address or network of the sender. An address of the node means that a process on the node sends the packet. By
-        default, any other host or pod.
+      - Address or network of the sender. V(node) or an address of the node means that a process on the node sends the
+        packet. By default, any other host or pod.
     type: str
   source_port:
     description:
@@ -50,11 +50,11 @@ options:
     type: int
   in_interface:
     description:
-      - Interface on which the packet arrives. By default, any.
+      - Interface on which the packet arrives. By default, that of the route to a single O(source); otherwise any.
     type: str
   out_interface:
     description:
-      - Interface on which the packet leaves the node. By default, any. The module does not read routes.
+      - Interface on which the packet leaves the node. By default, that of its route; with O(saves), any.
     type: str
   connection_state:
     description:
@@ -71,7 +71,7 @@ options:
     description:
       - Use saved rules of another machine instead of those of this machine. The common path of the files without their
         suffixes, such as V(/tmp/bundle/node-1) for C(node-1.iptables-save), C(node-1.ip6tables-save) and
-        C(node-1.ipset-save). For nftables mode, C(node-1.nft) has the output of C(nft list ruleset).
+        C(node-1.ipset-save). C(node-1.nft) has the output of C(nft list ruleset).
     type: path
   node_addresses:
     description:
@@ -114,7 +114,9 @@ EXAMPLES = r"""
 
 RETURN = r"""
 summary:
-  description: Where the packets arrive, one line for each place.
+  description:
+    - Where the packets arrive, one line for each place.
+    - A line begins with a percentage if that holds for all packets of the trace, and otherwise with C(depends on).
   returned: success
   type: list
   elements: str
@@ -136,6 +138,11 @@ ends:
       V(unknown) if a rule has a target that cannot be evaluated.
     - C(percent) is the share of connections, C(masqueraded) tells whether the source address is replaced, C(mark) is
       the final mark, and C(assumptions) has the conditions that could not be evaluated.
+    - C(works) tells whether the request, the reply and the client's next packet all pass this node. If not, C(cause)
+      has C(code), C(text), C(fix), C(table), C(chain) and C(direction).
+    - C(source), C(destination), C(destination_port), C(in_interface), C(out_interface) and C(gateway) describe the
+      request at its end. Each is empty unless it has a single value. C(local) is true if the node itself receives it.
+    - C(reply_steps) has the rules that the reply matches.
     - C(steps) has each rule that the packets meet. C(mismatch) is the first condition that was false; it is empty for
       rules that match. C(position) is 0 for the policy of a chain.
   returned: success

@@ -83,8 +83,8 @@ def _audit(options):
     params = ArgumentSpecValidator(**ARGUMENTS["kube_nat_chains"]).validate(options).validated_parameters
     comparison = Comparison(KUBE_NAT_CHAINS, {**params, "cluster": options["cluster"]},
                             json.loads(Path(options["cluster"]).read_text())["items"])
-    result, compared = comparison.compare(state), now()
-    assert (result["changed"], result.get("failed"), comparison.diagnose(state, result)) == (False, None, [])
+    (result, diagnose), compared = comparison.audit(state), now()
+    assert (result["changed"], result.get("failed"), diagnose()) == (False, None, [])
     return [*(value - first for moment in (compared, now()) for value, first in zip(moment, start)),
             int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024]
 

@@ -12,8 +12,13 @@ from typing import Any, NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosis import diagnose
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
+    KUBE_NAT_CHAINS,
+    cluster_for,
+    provider_for,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
@@ -53,13 +58,31 @@ class Comparison(NamedTuple):
             result = {"changed": False, "failed": True, "msg": str(error)}
         return {**result, "warnings": warnings}
 
-    def diagnose(self, node: NodeState, result: Mapping[str, Any], changing: Collection[str] = ()) -> list[Finding]:
+    def audit(self, node: NodeState) -> tuple[dict[str, Any], Callable[[], list[Finding]]]:
+        """Return the result of :meth:`compare`, and a function that diagnoses the node with the objects it has read."""
+        read: list[tuple[Detection, Cluster]] = []
+
+        def build(found: Detection, context: RunContext) -> Dataplane:
+            warnings: list[str] = []
+            read.append((found, cluster_for(found.params, found.objects, warnings)))
+            return provider_for(found.params, read[0][1], warnings, context)
+
+        result = self.compare(node, build if self._has_services else None)
+        return result, partial(self.diagnose, node, result, (), *read)
+
+    @property
+    def _has_services(self) -> bool:
+        return self.module is KUBE_NAT_CHAINS and self.params["state"] == "present"
+
+    def diagnose(self, node: NodeState, result: Mapping[str, Any], changing: Collection[str] = (),
+                 read: tuple[Detection, Cluster] | None = None) -> list[Finding]:
         """Return whether services work on the node, if ``result`` is one of a comparison with kube-proxy's rules."""
-        if self.module is not KUBE_NAT_CHAINS or result.get("failed") or result.get("not_compared"):
+        if not self._has_services or result.get("failed") or result.get("not_compared"):
             return []
         context = RunContext(RunOptions.from_params(self.params, check_mode=True), self.module.tables, node)
         try:
-            return diagnose(self._detect(context), context, changing)
+            found = read[0] if read else self._detect(context)
+            return diagnose(found, read[1] if read else cluster_for(found.params, found.objects, []), context, changing)
         except (NetfilterError, ValueError) as error:
             return [finding("not-diagnosed", "", str(error))]
 

@@ -18,7 +18,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings impor
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.flows import capacity_findings, flow_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.routes import route_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import cluster_for, options_for
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -26,12 +27,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context im
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
 
 
-def diagnose(found: Detection, context: RunContext, changing: Collection[str] = ()) -> list[Finding]:
+def diagnose(found: Detection, cluster: Cluster, context: RunContext, changing: Collection[str]) -> list[Finding]:
     """Return the findings. Raises ``NetfilterError`` and ``ValueError`` for invalid input.
 
     ``found``: the options of ``kube_nat_chains``. ``changing``: the services that have changed during the audit.
     """
-    cluster, node = cluster_for(found.params, found.objects, []), context.node
+    node = context.node
     options = options_for(found.params, cluster, context)
     pools = [str(one["spec"].get("cidr")) for one in found.objects or ()
              if one.get("kind") == "IPPool" and isinstance(one.get("spec"), dict)

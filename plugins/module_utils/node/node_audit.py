@@ -64,8 +64,8 @@ def audit_node(request: AuditRequest) -> dict[str, Any]:
     results, suspect = {}, False
     for name, one in request.comparisons().items():
         node = saved(one.params["saves"]) if one.params["saves"] else kernel
-        result = one.compare(node)
-        diagnosis = one.diagnose(node, result)
+        result, diagnose = one.audit(node)
+        diagnosis = diagnose()
         results[name] = public_result(name, result, diagnosis)
         suspect = suspect or result["changed"] or concerns_services(diagnosis)
     if request.wanted == STATE_ON_DRIFT and suspect:
