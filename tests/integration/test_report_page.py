@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import read_audit
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, read_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet, read_groups
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import audit_page, plan_page
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_page
@@ -141,6 +142,28 @@ def test_paper_shows_all_rules_on_white(show: OpenPage, results: Path) -> None:
     expect(page.locator("pre:visible")).to_have_count(page.locator("pre").count())
     expect(page.locator("body")).to_have_css("background-color", "rgb(255, 255, 255)")
     expect(page.get_by_role("navigation")).to_be_hidden()
+
+
+def test_a_wide_diagram_fits_and_missing_is_not_green(show: OpenPage, results: Path) -> None:
+    before, after, changes = build_service("default/web:http", "[2001:db8:5::5]:80", ["[fd00:10:244:1::11]:8080"],
+                                           ["[fd00:10:244:1::12]:8080"])
+    for outcome in (one for change in changes for side in ("before", "after") for one in change[side]):
+        outcome["chains"] = [f"KUBE-{kind}-ABCDEFGHIJKLMNOP" for kind in ("FW", "EXT", "SVC", "SEP")]
+    record(results, "a1", **build_result((before, after, changes)))
+    page = show(audit(results), viewport={"width": 1200, "height": 800})
+    for diagram in page.locator(".diagram").all():
+        assert diagram.evaluate("one => one.firstElementChild.getAttribute('width') <= one.clientWidth")
+    expect(page.locator("g.added rect").first).to_have_css("stroke", "rgb(122, 74, 0)")
+    expect(page.locator("pre ins").first).to_have_css("color", "rgb(122, 74, 0)")
+
+
+def test_a_cause_has_its_services_and_its_fix(show: OpenPage) -> None:
+    cause = Finding("blocked", "broken", "", tuple(f"shop/app{n}" for n in range(12)), 300, SCRIPT, "Delete the rule")
+    found = Audit(dict.fromkeys(("a1", "a2"), Verdict("1.34", (cause,))))
+    page = show(render_page(audit_page(found, [], {})))
+    for text in (SCRIPT, "a[1-2]", "shop/app7", "292 more", "Delete the rule"):
+        expect(page.locator("#causes").get_by_text(text)).to_be_visible()
+    expect(page.locator("#verdicts .broken")).to_have_css("background-color", "rgb(163, 36, 27)")
 
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])

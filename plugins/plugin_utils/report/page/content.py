@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, format_summary
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_summary as format_plan_summary
@@ -32,6 +33,8 @@ class Page(NamedTuple):
     rules_title: str
     #: Where to find what is left out because it is too much.
     rest: str
+    #: Hosts by finding of the diagnosis. Only an audit has them.
+    causes: Mapping[Finding, Sequence[str]] = {}
 
 
 def plan_page(fleet: Fleet, about: Mapping[str, Any]) -> Page:
@@ -47,4 +50,4 @@ def audit_page(audit: Audit, groups: Sequence[Group], about: Mapping[str, Any]) 
     """Return the page of an audit. ``groups``: the hosts that differ."""
     return Page("Audit", format_summary(audit), about, AUDIT, groups, {}, audit.warnings, audit.groups,
                 "Traffic that is not treated as desired", "Rules that differ",
-                "The playbook metal.nodenet.plan writes all of them to plan.md.")
+                "The playbook metal.nodenet.plan writes all of them to plan.md.", audit.causes)

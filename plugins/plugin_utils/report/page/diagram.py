@@ -27,6 +27,10 @@ _MAX_BOXES = 10
 _MAX_TEXT = 44
 #: In pixels: the width of a character in both lines of a box, the height of a box, and distances.
 _CHARACTER, _PADDING, _HEIGHT, _ROW, _GAP = 7.3, 24, 42, 54, 72
+#: The room for a diagram in a window of 1,200 pixels.
+_MAX_WIDTH = 1090
+#: The distance between columns and the length of chain names, from the most generous to the most compact layout.
+_LAYOUTS = ((_GAP, _MAX_TEXT), (44, _MAX_TEXT), (36, 25), (28, 18))
 
 
 class Step(NamedTuple):
@@ -82,7 +86,13 @@ def draw_diagram(frontends: Sequence[Frontend], view: View) -> Diagram:
     before, after = ([tuple(merged.get(step, step) for step in path) for path in paths] for paths in (before, after))
     columns = _columns([*before, *after])
     before, after = ([tuple(_fill_columns(path, columns)) for path in paths] for paths in (before, after))
-    return _place(before, after, _notes(frontends, merged, view), view)
+    notes = _notes(frontends, merged, view)
+    for layout in _LAYOUTS:
+        diagram = _place(before, after, notes, view, layout)
+        if diagram.width <= _MAX_WIDTH:
+            break
+    # The browser scales a diagram down that is still too wide.
+    return diagram
 
 
 def _paths(frontend: Frontend, outcomes: Iterable[Outcome]) -> Iterator[_Path]:
@@ -168,10 +178,11 @@ def _notes(frontends: Iterable[Frontend], merged: Mapping[Step, Step], view: Vie
     return {step: note for step, note in notes.items() if step not in merged}
 
 
-def _place(before: Sequence[_Path], after: Sequence[_Path], notes: Mapping[Step, str], view: View) -> Diagram:
+def _place(before: Sequence[_Path], after: Sequence[_Path], notes: Mapping[Step, str], view: View,
+           layout: tuple[int, int]) -> Diagram:
     old, new = (dict.fromkeys(pair for path in paths for pair in pairwise(path)) for paths in (before, after))
     pairs = {**old, **new}
-    boxes = _boxes(_rows([*before, *after], pairs), before, after, notes, view)
+    boxes = _boxes(_rows([*before, *after], pairs), before, after, notes, view, layout)
     lines = [Line(_state((left, right), old, new, view), boxes[left].x + boxes[left].width, _middle(boxes[left]),
                   boxes[right].x, _middle(boxes[right])) for left, right in pairs]
     lines += [Line(box.state, box.x, _middle(box), box.x + box.width, _middle(box))
@@ -183,19 +194,20 @@ def _place(before: Sequence[_Path], after: Sequence[_Path], notes: Mapping[Step,
 
 
 def _boxes(columns: Iterable[Mapping[Step, float]], before: Sequence[_Path], after: Sequence[_Path],
-           notes: Mapping[Step, str], view: View) -> dict[Step, Box]:
+           notes: Mapping[Step, str], view: View, layout: tuple[int, int]) -> dict[Step, Box]:
+    gap, length = layout
     old, new = ({step for path in paths for step in path} for paths in (before, after))
     boxes: dict[Step, Box] = {}
     # The frame of a box is two pixels wide.
     left = 1
     for column in columns:
         states = {step: _state(step, old, new, view) for step in column}
-        texts = {step: _texts(step, notes.get(step) or {KEPT: "", REMOVED: view.removed}.get(state, view.added))
+        texts = {step: _texts(step, notes.get(step) or {KEPT: "", REMOVED: view.removed}.get(state, view.added), length)
                  for step, state in states.items()}
         width = max(round(max(map(len, pair)) * _CHARACTER) for pair in texts.values()) + _PADDING
         for step, row in column.items():
             boxes[step] = Box(left, round(row * _ROW) + 1, width, states[step], step.kind, step.name, *texts[step])
-        left += width + _GAP
+        left += width + gap
     return boxes
 
 
@@ -218,11 +230,12 @@ def _rows(paths: Iterable[_Path], lines: Iterable[tuple[Step, Step]]) -> list[di
     return columns
 
 
-def _texts(step: Step, note: str) -> tuple[str, str]:
+def _texts(step: Step, note: str, chain_length: int) -> tuple[str, str]:
     """Return the two lines of a box. The second one also names the state, so that colours are not necessary."""
     if step.kind == PASSED:
         return "", ""
-    return shorten(show_invisible(step.name), _MAX_TEXT), shorten(show_invisible(step.note or note), _MAX_TEXT)
+    return (shorten(show_invisible(step.name), chain_length if step.kind == CHAIN else _MAX_TEXT),
+            shorten(show_invisible(step.note or note), _MAX_TEXT))
 
 
 def _middle(box: Box) -> int:

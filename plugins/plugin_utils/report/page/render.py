@@ -9,7 +9,7 @@ from base64 import b64encode
 from collections.abc import Iterator, Mapping, Sequence
 from hashlib import sha256
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Group, ModuleResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_changes
@@ -39,18 +39,24 @@ class _Module(NamedTuple):
 
 def render_page(page: Page) -> str:
     """Return the page as HTML."""
+    changed = [group for group in page.groups if group.changed]
+    services = service_changes(changed, page.view)
+    return render_template(
+        "page.html.j2", page=page,
+        services=services[:_MAX_SERVICES], more_services=len(services[_MAX_SERVICES:]), max_diagrams=_MAX_DIAGRAMS,
+        changed=list(zip(changed, _modules(changed))),
+        unchanged=[host for group in page.groups if not group.changed for host in group.hosts])
+
+
+def render_template(template: str, **values: Any) -> str:
+    """Return a template of this folder as HTML. All values are escaped."""
     environment = Environment(loader=FileSystemLoader(_FOLDER), autoescape=True, undefined=StrictUndefined,
                               trim_blocks=True, lstrip_blocks=True, finalize=show_invisible)
     environment.filters.update(hosts=compact_hosts, percent=format_percent)
     environment.globals.update(draw_diagram=draw_diagram, outcome_name=outcome_name, describe_effects=describe_effects)
     style, script = ((_FOLDER / name).read_text(encoding="utf-8") for name in ("page.css", "page.js"))
-    changed = [group for group in page.groups if group.changed]
-    services = service_changes(changed, page.view)
-    return environment.get_template("page.html.j2").render(
-        page=page, style=style, script=script, style_hash=_hash(style), script_hash=_hash(script),
-        services=services[:_MAX_SERVICES], more_services=len(services[_MAX_SERVICES:]), max_diagrams=_MAX_DIAGRAMS,
-        changed=list(zip(changed, _modules(changed))),
-        unchanged=[host for group in page.groups if not group.changed for host in group.hosts])
+    return environment.get_template(template).render(
+        style=style, script=script, style_hash=_hash(style), script_hash=_hash(script), **values)
 
 
 def _hash(text: str) -> str:
