@@ -83,7 +83,7 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
         ("follow",),
         ("healing",),
         ("commit_confirm", "result_cache", "earlier_runs"),
-        ("lock", "modules", "installed_agent"),
+        ("lock", "modules", "installed_agent", "connection_probe"),
         ("last_applied",),
     ),
     "node/commit_confirm": (
