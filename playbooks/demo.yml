@@ -1,6 +1,7 @@
 ---
 # Demonstrates the collection on this machine. It plans, applies, updates and removes the service rules of a simulated
-# node, and tests them with real connections. Needs root.
+# node, and tests them with real connections. It also causes an outage, and ends with the report in which the audit of
+# verify.yml explains it. Needs root.
 #
 #   make demo
 #
@@ -9,7 +10,7 @@
 #   ansible-playbook -i demo_inventory.yml metal.nodenet.demo
 #
 # The demo creates network namespaces named nodenet-demo-* and the directory /run/nodenet-demo, and removes them at the
-# end, even after a failure. It changes nothing else on the machine.
+# end, even after a failure. It changes nothing else on the machine. With nodenet_dir, it writes verify.html there.
 - name: Manage the service rules of one node
   hosts: nodenet-demo-node
   gather_facts: false
@@ -108,6 +109,11 @@
           vars:
             demo_checks: "{{ demo_checks_scaled }}"
 
+        # ---- outage ----
+
+        - name: Cause an outage, and find its cause
+          ansible.builtin.import_tasks: tasks/demo_outage.yml
+
         # ---- remove ----
 
         - name: Remove all rules of the collection
@@ -142,6 +148,7 @@
               - "Pod deleted:    {{ demo_scaled.plan.chains.removed }} chains removed,
                 {{ demo_scaled.plan.chains.changed }} changed"
               - "Removed:        the rules are the same as before the demo"
+              - "Outage:         a firewall rule dropped traffic to pods. The report of verify follows"
       always:
         - name: Remove the network namespaces
           ansible.builtin.command:

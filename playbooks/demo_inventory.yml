@@ -3,6 +3,7 @@
 all:
   vars:
     ansible_connection: metal.nodenet.netns
+    ansible_pipelining: true
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
   hosts:
     nodenet-demo-node:

@@ -86,3 +86,11 @@ demo_checks_scaled:
     from: nodenet-demo-client
     url: "http://203.0.113.5:80"
     expect: [--pods, gateway-1, --sources, 192.0.2.100]
+
+# The outage.
+demo_bad_rule: [FORWARD, -d, 10.244.0.0/16, -m, comment, --comment, "site: hardening", -j, DROP]
+demo_checks_outage:
+  - name: a cluster IP, from a pod
+    from: nodenet-demo-gateway-1
+    url: "http://10.96.0.80:80"
+    expect: [--unreachable, --times, "1", --timeout, "1"]
