@@ -1,0 +1,50 @@
+---
+# Answers "why can't X reach Y". Follows a connection from a source to a Service over all nodes on its path, and back.
+# Prints the answer, the deciding rule and the fix, and draws the path in explain.html. Reads only the nodes on the
+# path, and changes nothing on them. Fails unless the answer is yes.
+#
+#   ansible-playbook -i cluster.nodenet.yml metal.nodenet.explain -e source=shop/cart-7d9f -e service=default/web
+#
+# Variables: nodenet_hosts, nodenet_dir and the source of the cluster as in plan.yml, and
+#
+#   source             a pod as NAMESPACE/NAME, the name of a node, or an address
+#   service            NAMESPACE/NAME, or NAMESPACE/NAME:PORT with the name or number of a port
+#   nodenet_frontend   cluster_ip, node_port, load_balancer, external_ip, or the address of one of them
+#   nodenet_via        the node whose node port is used, or at which packets from outside arrive
+#   nodenet_connect    whether to open one real connection from the source's network namespace (default false)
+#   nodenet_max_nodes  how many nodes are read at most (default 10)
+#   nodenet_saves      a directory with saved rules, as in verify.yml. No node is accessed
+- name: Explain a connection
+  hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
+  gather_facts: false
+  any_errors_fatal: true
+  run_once: true
+  vars_files:
+    - vars/fleet.yml
+  vars:
+    fleet_ignore_plan: true
+  tasks:
+    - name: Stop if the inventory is empty
+      ansible.builtin.import_tasks: tasks/check_inventory.yml
+
+    - name: Look up the source and the service
+      metal.nodenet.explain_step:
+        source: "{{ source | default('') }}"
+        service: "{{ service | default('') }}"
+        frontend: "{{ nodenet_frontend | default(omit) }}"
+        via: "{{ nodenet_via | default(omit) }}"
+        connect: "{{ nodenet_connect | default(omit) }}"
+        max_nodes: "{{ nodenet_max_nodes | default(omit) }}"
+        saves: "{{ nodenet_saves | expanduser | realpath if nodenet_saves | default('') else omit }}"
+        cluster: "{{ fleet_source or {'file': node_cluster | default(none)} }}"
+        dest: "{{ fleet_dir }}"
+      register: fleet_explained
+
+    - name: Go to the first node
+      ansible.builtin.include_tasks: tasks/follow_connection.yml
+      when: fleet_explained.unread | length > 0
+
+    - name: Fail unless the source reaches the service
+      ansible.builtin.fail:
+        msg: The connection fails or may fail. The explanation follows
+      when: not fleet_explained.reachable

@@ -1,0 +1,136 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reduces all paths to a few lines: the answer, the deciding rule and the fix."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.module_utils.node.connection_probe import CONNECTED, FAILED, SILENT
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import (
+    FAILS,
+    UNKNOWN,
+    WORKS,
+    Path,
+    Problem,
+    describe_step,
+    last_step,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import wrap
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+
+YES, NO, PARTLY = "yes", "no", "partly"
+#: Number of causes, endpoints or conditions that the lines name. The page has all paths.
+_MAX_NAMED = 3
+_INDENT = 10
+_REMAINING = ("the listener: does the pod listen on the target port, and not only on 127.0.0.1?",
+              "the network between the nodes: firewalls, security groups, routes, source address checks",
+              "checksum offload of a tunnel: try ethtool -K DEVICE tx-checksum-ip-generic off",
+              "the MTU: it rarely stops a handshake, but it stops large packets after it")
+
+#: A label and a text.
+Line = tuple[str, str]
+
+
+class Answer(NamedTuple):
+    """The answer to a question."""
+
+    #: ``yes``, ``no``, ``partly`` or ``unknown``.
+    word: str
+    #: Whether it is ``yes``, and no real connection has failed.
+    reachable: bool
+    question: str
+    summary: str
+    details: Sequence[Line]
+    notes: Sequence[str]
+    paths: Sequence[Path]
+
+
+def answer_of(question: Question, paths: Sequence[Path], notes: Mapping[str, Collection[str]],
+              probe: Mapping[str, str]) -> Answer:
+    """Return the answer. ``notes``: nodes by text. ``probe``: the result of ``connection_probe``, or empty."""
+    word, summary = _summary(paths)
+    reachable = word == YES and probe.get("outcome") != FAILED
+    if word == YES and not reachable:
+        summary = "The nodes let request and reply pass, but the real connection failed."
+    return Answer(
+        word, reachable,
+        f"Can {question.source.title} reach {question.frontend.service.name} at its {question.frontend.title}?",
+        summary, [*(_translation(paths) if word == YES else _causes(paths)), *_real(word, probe)],
+        [*question.notes, *(f"{compact_hosts(sorted(nodes))}: {text}" for text, nodes in notes.items())], paths)
+
+
+def format_answer(answer: Answer, width: int) -> list[str]:
+    """Return the lines for a terminal."""
+    lines = [*(("Note", text) for text in answer.notes), ("Question", answer.question), ("Answer", answer.summary),
+             *answer.details]
+    return [line for label, text in lines
+            for line in wrap(printable(text), width, f"{label}:".ljust(_INDENT), " " * _INDENT)]
+
+
+def _summary(paths: Sequence[Path]) -> tuple[str, str]:
+    working, failing = ([path for path in paths if path.status == status] for status in (WORKS, FAILS))
+    reached = _some(path.endpoint for path in working)
+    if len(working) == len(paths):
+        nodes = compact_hosts(sorted({hop.node for path in paths for hop in path.hops}))
+        return YES, f"Yes. Request and reply pass {nodes}. Connections reach {reached}."
+    if len(failing) == len(paths):
+        return NO, "No."
+    others = f" The others reach {reached}." if len(working) + len(failing) == len(paths) else ""
+    certain = [path for path in failing if not path.assumptions]
+    if certain:
+        share = f"{'' if others and certain == failing else 'At least '}{sum(one.percent for one in certain):.3g} %"
+        return PARTLY, f"Not always. {share} of the connections fail.{others}"
+    conditions = _some(text for path in failing for text, _matches in path.assumptions)
+    if conditions:
+        return UNKNOWN, f"It depends on {conditions}."
+    return UNKNOWN, f"Unknown for some paths. The others reach {reached}." if working else "Unknown."
+
+
+def _translation(paths: Sequence[Path]) -> Iterator[Line]:
+    for node, end in paths[0].hops:
+        if last_step(end, DNAT):
+            yield "Rule", f"{node}: {describe_step(last_step(end, DNAT))}"
+
+
+def _causes(paths: Iterable[Path]) -> Iterator[Line]:
+    found: dict[Problem, set[str]] = {}
+    for path in paths:
+        if path.problem:
+            found.setdefault(path.problem._replace(node=""), set()).add(path.problem.node)
+    for problem, nodes in list(found.items())[:_MAX_NAMED]:
+        yield "Cause", f"{compact_hosts(sorted(nodes))}: {problem.text}"
+        yield from ((label, text) for label, text in (("Rule", problem.rule), ("Fix", problem.fix)) if text)
+    if len(found) > _MAX_NAMED:
+        yield "Cause", f"{len(found) - _MAX_NAMED} more on the page"
+
+
+def _real(word: str, probe: Mapping[str, str]) -> Iterator[Line]:
+    """Yield whether the real connection agrees with the answer."""
+    if not probe:
+        return
+    outcome, detail = probe["outcome"], probe["detail"]
+    if outcome == SILENT:
+        yield "Test", f"Real connection: {detail}. That proves nothing, because UDP servers ignore unknown requests."
+    elif outcome not in (CONNECTED, FAILED):
+        yield "Test", f"No real connection was tried: {detail}"
+    elif word not in (YES, NO):
+        yield "Test", f"Real connection: {detail}. One connection tests only one path."
+    elif (outcome == CONNECTED) == (word == YES):
+        yield "Test", f"Real connection: {detail}. That agrees."
+    elif outcome == CONNECTED:
+        yield "Test", (f"Real connection: {detail}. That disagrees: the state has changed, or something else has "
+                       "answered, such as a sidecar, an eBPF program or a pod that is not an endpoint.")
+    else:
+        yield "Test", f"Real connection: {detail}. The cause is not in the rules of the nodes."
+        yield from (("Check", text) for text in _REMAINING)
+
+
+def _some(texts: Iterable[str]) -> str:
+    names = list(dict.fromkeys(texts))
+    return ", ".join(names[:_MAX_NAMED]) + (f" and {len(names) - _MAX_NAMED} more" if names[_MAX_NAMED:] else "")

@@ -1,0 +1,163 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The answers of ``explain`` agree with real connections over three nodes. ``lab/network.py`` lists the hosts."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import ExitStack
+from functools import cache
+from pathlib import Path
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import STATE, AuditRequest, pack, unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
+from ansible_collections.metal.nodenet.plugins.modules import connection_probe, node_audit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import answer_of, format_answer
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.page import render_answer
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
+from lab import objects
+from lab.network import NUMBERS, create_network
+from support.builders import service
+from support.node import Node
+from support.playbooks import run_playbook, write_inventory
+from support.traffic import replying_server, run_server
+
+Hosts = dict[str, Node]
+POD, CLIENT = "10.244.1.20", "192.0.2.50"
+ITEMS = [
+    *objects.nodes(), *(one for one in objects.services() if one["metadata"]["name"] not in objects.APPS),
+    service("empty", clusterIP="10.96.0.99"),
+    service("near", clusterIP="10.96.0.98", ports=[{"name": "main", "port": 80}], internalTrafficPolicy="Local"),
+    objects.endpoints("near", ["10.244.2.10"]),
+    {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": "cart"},
+     "spec": {"nodeName": "node1"}, "status": {"podIP": POD}},
+]
+
+
+@pytest.fixture
+def hosts(tmp_path: Path) -> Iterator[Hosts]:
+    """Nodes with the rules of ``cluster.json``. Only server2 listens."""
+    (tmp_path / "cluster.json").write_text(json.dumps({"kind": "List", "items": ITEMS}))
+    with ExitStack() as cleanup:
+        found = create_network(cleanup)
+        for name in map("node{}".format, NUMBERS):
+            result = found[name].module(
+                cluster=str(tmp_path / "cluster.json"), node_name=name, state_dir=str(tmp_path / name), layout="1.34",
+                backend=found[name].backend, mode="nftables" if name == "node3" else "iptables", families=["ipv4"],
+                detect_local={"mode": "cluster_cidr", "cidrs": ["10.244.0.0/16"]})
+            assert not result.get("failed"), result
+        cleanup.enter_context(run_server(found["server2"], "server2", objects.SERVER_PORT))
+        yield found
+
+
+def _explain(hosts: Hosts, name: str, source: str = "shop/cart", frontend: str = "", via: str = "",
+             page: Path | None = None) -> str:
+    """Return the lines of the answer, with a real connection if the source is in the cluster."""
+    @cache
+    def state_of(node: str) -> CapturedState:
+        result = hosts[node].run_module(node_audit, {"request": pack(AuditRequest({}, {}, wanted=STATE))})
+        return CapturedState(unpack(result["response"])["state"])
+
+    question = look_up(parse_names(source, f"default/{name}"), ITEMS, frontend, via)
+    follower, to = Follower(question, state_of), question.frontend
+    paths = follower.paths()
+    probe = hosts[question.source.node].run_module(connection_probe, {
+        "source": question.address, "destination": to.address, "port": to.port, "protocol": to.service.key.protocol,
+        "timeout": 1}) if question.source.node else {}
+    answer = answer_of(question, paths, follower.notes, probe)
+    if page:
+        page.write_text(render_answer(question, answer))
+    text = "\n".join(format_answer(answer, 1000))
+    print(text, end="\n\n")
+    return text
+
+
+def _check(text: str, *parts: str) -> None:
+    assert [part for part in parts if part not in text] == [], text
+
+
+def test_healthy_nodes(hosts: Hosts) -> None:
+    for name, source in (("web2", "shop/cart"), ("dns", "shop/cart"), ("web2", "node1")):
+        _check(_explain(hosts, name, source), "Yes. Request and reply pass node[1-2].", "-j DNAT", "That agrees")
+    _check(_explain(hosts, "web2", frontend="node_port", via="node3"), "pass node[1-3].", "That agrees")
+    _check(_explain(hosts, "web2", CLIENT, via="node3"), "pass node[2-3].")
+    assert replying_server(hosts["client"], "tcp", "192.0.2.13", 30082) == "server2"
+    _check(_explain(hosts, "web3"), "but the real connection failed", "connection refused", "the listener", "MTU")
+
+
+def test_the_service_is_the_cause(hosts: Hosts) -> None:
+    for source in ("shop/cart", "10.244.3.20"):
+        _check(_explain(hosts, "empty", source), "the Service has no ready endpoint", "That agrees")
+    _check(_explain(hosts, "near"), "internalTrafficPolicy Local", "That agrees")
+
+
+@pytest.mark.parametrize(("node", "command", "expected"), [
+    ("node2", "iptables-legacy -w -I FORWARD -s 10.244.2.10 -j DROP", ("the reply is dropped", "FORWARD, rule 1")),
+    ("node1", "iptables-nft -I FORWARD -p tcp --sport 1024:65000 -j DROP", ("depends on the source port", "no reply")),
+    ("node2", "sysctl -w net.ipv4.ip_forward=0", ("forward", "That agrees")),
+    ("node1", "iptables-nft -t nat -F KUBE-SERVICES", ("no rule translates the cluster IP", "That agrees")),
+    ("node1", "iptables-nft -t nat -I PREROUTING -j ACCEPT", ("before it is translated", "That agrees")),
+    ("node1", "iptables-nft -t raw -I PREROUTING -j NOTRACK", ("table raw", "That agrees")),
+    ("node1", "iptables-nft -t nat -I PREROUTING -j DNAT --to 10.244.2.20", ("not an endpoint", "That agrees")),
+    ("node1", "iptables-nft -N cali-fw-a; iptables-nft -A cali-fw-a -j DROP; iptables-nft -I FORWARD -j cali-fw-a",
+     ("a network policy stops the request", "That agrees")),
+    ("node1", "iptables-nft -I FORWARD -m limit --limit 9/s -j DROP", ("It depends on -m limit", "no reply")),
+    ("node1", "ip route del 10.244.2.0/24", ("no route to 10.244.2.10 on node2", "no reply")),
+    ("node2", "ip route del 10.244.1.0/24", ("no route to 10.244.1.20 on node1", "no reply")),
+])
+def test_a_fault_is_named(hosts: Hosts, node: str, command: str, expected: tuple[str, ...]) -> None:
+    hosts[node].exec("sh", "-ec", command)
+    _check(_explain(hosts, "web2"), f"Cause:    {node}: ", "Fix: ", *expected)
+
+
+def test_one_of_three_endpoints_is_blocked_and_comments_stay_text(hosts: Hosts, tmp_path: Path) -> None:
+    hosts["node2"].iptables("-I", "FORWARD", "-m", "comment", "--comment", "<img src=x>\x1b[2J", "-j", "REJECT")
+    text = _explain(hosts, "ingress", page=tmp_path / "explain.html")
+    _check(text, "33.3 % of the connections fail", "Cause:    node2: ")
+    page = (tmp_path / "explain.html").read_text()
+    assert (page.count('class="box fails"'), page.count('class="path"')) == (1, 3)
+    assert ("&lt;img" in page, "<img" in page, "\x1b" in page + text) == (True, False, False)
+
+
+def test_a_firewall_blocks_the_tunnel(hosts: Hosts) -> None:
+    for own, other in ((1, 2), (2, 1)):
+        hosts[f"node{own}"].exec("ip", "-batch", "-", text=f"""
+            link add vx up type vxlan id 1 remote 192.0.2.1{other} dstport 8472
+            address add 10.244.{own}.0/32 dev vx
+            route replace 10.244.{other}.0/24 via 10.244.{other}.0 dev vx onlink\n""")
+    _check(_explain(hosts, "web2"), "Yes.", "That agrees")
+    hosts["node1"].iptables("-A", "INPUT", "-p", "udp", "--dport", "8472", "-j", "DROP")
+    _check(_explain(hosts, "web2"), "node1: outer packets of the tunnel vx", "--dport 8472", "That agrees")
+
+
+def test_a_probe_uses_only_pods_of_its_node(hosts: Hosts) -> None:
+    options = {"source": POD, "destination": "10.96.0.82", "port": 80}
+    assert hosts["node1"].run_module(connection_probe, options)["outcome"] == "connected"
+    assert "no network namespace on this node" in hosts["node2"].run_module(connection_probe, options)["msg"]
+    assert hosts["node1"].run_module(connection_probe, {**options, "port": 0})["msg"].startswith("port: 0 is not")
+
+
+@pytest.mark.slow
+def test_the_playbook_with_live_unreachable_and_saved_nodes(hosts: Hosts, tmp_path: Path) -> None:
+    nodes = {f"host{number}": hosts[f"node{number}"] for number in NUMBERS}
+    write_inventory(tmp_path, nodes, node_name="node{{ inventory_hostname[-1] }}", ansible_become=False,
+                    source="shop/cart", service="default/web2", nodenet_cluster_file=str(tmp_path / "cluster.json"))
+    run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_connect=True).ok()
+    _check(run.flat, "Answer: Yes.", "That agrees")
+    assert "item=node3" not in run.text
+
+    inventory = tmp_path / "inventory.yml"
+    inventory.write_text(inventory.read_text().replace(hosts["node2"].name, "nodenet-test-absent"))
+    run_playbook(tmp_path, "metal.nodenet.explain", service="default/ingress", nodenet_max_nodes=2).failed(
+        "Answer: Unknown for some paths", "node2: the node could not be read", "node3: not read, because")
+
+    hosts["node2"].iptables("-I", "FORWARD", "-m", "comment", "--comment", "{{ 7 * 7 }}", "-j", "DROP")
+    for name in ("node1", "node2"):
+        (tmp_path / f"{name}.iptables-save").write_text(hosts[name].save("ipv4"))
+    run_playbook(tmp_path, "metal.nodenet.explain", nodenet_saves=str(tmp_path)).failed(
+        "Answer: No. Cause: node2:", "{{ 7 * 7 }}")
