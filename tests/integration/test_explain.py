@@ -72,15 +72,14 @@ def _explain(hosts: Hosts, name: str, source: str = "shop/cart", frontend: str =
     answer = answer_of(question, paths, follower.notes, probe)
     if page:
         page.write_text(render_answer(question, answer))
-    text = "\n".join(format_answer(answer, 1000))
-    print(text, end="\n\n")
-    return text
+    return "\n".join(format_answer(answer, 1000))
 
 
 def _check(text: str, *parts: str) -> None:
     assert [part for part in parts if part not in text] == [], text
 
 
+@pytest.mark.slow
 def test_healthy_nodes(hosts: Hosts) -> None:
     for name, source in (("web2", "shop/cart"), ("dns", "shop/cart"), ("web2", "node1")):
         _check(_explain(hosts, name, source), "Yes. Request and reply pass node[1-2].", "-j DNAT", "That agrees")
@@ -98,7 +97,7 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
 
 @pytest.mark.parametrize(("node", "command", "expected"), [
     ("node2", "iptables-legacy -w -I FORWARD -s 10.244.2.10 -j DROP", ("the reply is dropped", "FORWARD, rule 1")),
-    ("node1", "iptables-nft -I FORWARD -p tcp --sport 1024:65000 -j DROP", ("depends on the source port", "no reply")),
+    ("node1", "iptables-nft -I FORWARD -p tcp --sport 9000:65000 -j DROP", ("depends on the source port", "no reply")),
     ("node2", "sysctl -w net.ipv4.ip_forward=0", ("forward", "That agrees")),
     ("node1", "iptables-nft -t nat -F KUBE-SERVICES", ("no rule translates the cluster IP", "That agrees")),
     ("node1", "iptables-nft -t nat -I PREROUTING -j ACCEPT", ("before it is translated", "That agrees")),
@@ -109,6 +108,8 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
     ("node1", "iptables-nft -I FORWARD -m limit --limit 9/s -j DROP", ("It depends on -m limit", "no reply")),
     ("node1", "ip route del 10.244.2.0/24", ("no route to 10.244.2.10 on node2", "no reply")),
     ("node2", "ip route del 10.244.1.0/24", ("no route to 10.244.1.20 on node1", "no reply")),
+    ("node1", "ip route replace 10.244.2.0/24 via 192.0.2.254", ("does not lead to node2", "no reply")),
+    ("node1", "iptables-nft -t nat -I POSTROUTING -j SNAT --to 192.0.2.77", ("replies go to 192.0.2.77", "no reply")),
 ])
 def test_a_fault_is_named(hosts: Hosts, node: str, command: str, expected: tuple[str, ...]) -> None:
     hosts[node].exec("sh", "-ec", command)
@@ -122,6 +123,12 @@ def test_one_of_three_endpoints_is_blocked_and_comments_stay_text(hosts: Hosts, 
     page = (tmp_path / "explain.html").read_text()
     assert (page.count('class="box fails"'), page.count('class="path"')) == (1, 3)
     assert ("&lt;img" in page, "<img" in page, "\x1b" in page + text) == (True, False, False)
+
+
+def test_replies_bypass_the_first_node_without_masquerading(hosts: Hosts) -> None:
+    hosts["node1"].iptables("-t", "nat", "-F", "KUBE-POSTROUTING")
+    assert replying_server(hosts["client"], "tcp", "192.0.2.11", 30082) is None
+    _check(_explain(hosts, "web2", CLIENT, via="node1"), "No.", "node1: the request is not masqueraded")
 
 
 def test_a_firewall_blocks_the_tunnel(hosts: Hosts) -> None:

@@ -30,6 +30,7 @@ _MAX_NAMED = 3
 _INDENT = 10
 _REMAINING = ("the listener: does the pod listen on the target port, and not only on 127.0.0.1?",
               "the network between the nodes: firewalls, security groups, routes, source address checks",
+              "a full conntrack table, which metal.nodenet.verify reports",
               "checksum offload of a tunnel: try ethtool -K DEVICE tx-checksum-ip-generic off",
               "the MTU: it rarely stops a handshake, but it stops large packets after it")
 
@@ -120,7 +121,7 @@ def _real(word: str, probe: Mapping[str, str]) -> Iterator[Line]:
     elif outcome not in (CONNECTED, FAILED):
         yield "Test", f"No real connection was tried: {detail}"
     elif word not in (YES, NO):
-        yield "Test", f"Real connection: {detail}. One connection tests only one path."
+        yield "Test", f"Real connection: {detail}. Other connections can end differently."
     elif (outcome == CONNECTED) == (word == YES):
         yield "Test", f"Real connection: {detail}. That agrees."
     elif outcome == CONNECTED:

@@ -11,7 +11,11 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node.packet_trace import trace_state
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.links import missing_route, outer_packets
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.links import (
+    lost_reply,
+    outer_packets,
+    unusual_route,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import (
     FAILS,
     UNKNOWN,
@@ -61,7 +65,7 @@ class Follower:
         ends: list[End] = []
         try:
             ends = self._trace(node, packet)
-            problem = self._tunnel_problem(before[-1], node) if before else None
+            problem = self._link_problem(before[-1], node) if before else None
         except NotRead as error:
             problem = Problem(UNKNOWN, node, *error.args)
         except NetfilterError as error:
@@ -100,10 +104,14 @@ class Follower:
     def _route_problem(self, hop: Hop, packet: Mapping[str, Any], owner: str) -> Problem | None:
         question, state = self._question, self._state_of(hop.node)
         if question.source.node and packet["source"] == question.address:
-            back = missing_route(question, hop.node, state, question.address, question.source.node)
+            back = unusual_route(question, hop.node, state, question.address, question.source.node)
             if back:
                 return back._replace(direction="reply")
-        return missing_route(question, hop.node, state, hop.end["destination"], owner) if owner else None
+        return unusual_route(question, hop.node, state, hop.end["destination"], owner) if owner else None
+
+    def _link_problem(self, hop: Hop, following: str) -> Problem | None:
+        return self._tunnel_problem(hop, following) or lost_reply(
+            self._question, hop, self._state_of(hop.node), self._state_of(following))
 
     def _tunnel_problem(self, hop: Hop, following: str) -> Problem | None:
         tunnel = hop.end["out_interface"]

@@ -5,11 +5,20 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from ipaddress import ip_address, ip_network
+from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.intent import is_policy
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DNAT, DROP, NOTRACK, REJECT
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
+    ACCEPT,
+    DNAT,
+    DROP,
+    NOTRACK,
+    REJECT,
+    RETURN,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import with_port
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import (
     FAILS,
@@ -28,6 +37,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question imp
 )
 
 _CHECK_PROXY = "Check that kube-proxy runs there and reaches the API server. metal.nodenet.verify shows what differs"
+_EXCLUDE = "Exclude the addresses of services from this rule"
 _VERBS = {DROP: "dropped", REJECT: "rejected"}
 #: Programs that can translate services without rules, by an interface that they create.
 _OTHER_PROXIES = {"kube-ipvs0": "IPVS", "kube-dummy-if": "IPVS", "cilium_host": "Cilium", "bpfin.cali": "Calico's eBPF"}
@@ -53,10 +63,14 @@ def find_problem(question: Question, hop: Hop, state: NodeState) -> Problem | No
         return None
     if not translated:
         return _untranslated(question, hop)
+    step = last_step(end, DNAT)
     return Problem(UNKNOWN if end["local"] else FAILS, node,
                    f"the request goes to {target}, which is not an endpoint of the Service",
-                   f"If this rule is not kube-proxy's, correct it. Otherwise: {_CHECK_PROXY}",
-                   describe_step(last_step(end, DNAT)))
+                   _CHECK_PROXY if _is_of_proxy(step) else _EXCLUDE, describe_step(step))
+
+
+def _is_of_proxy(step: Mapping[str, Any]) -> bool:
+    return bool(step and (step["chain"].startswith("KUBE-") or step["table"].endswith("kube-proxy")))
 
 
 def problem_of(hop: Hop) -> Problem:
@@ -75,7 +89,7 @@ def _stopped(question: Question, hop: Hop) -> Problem:
     if is_policy(step["table"], step["chain"]):
         return problem._replace(text=f"a network policy stops the {problem.direction}",
                                 fix="If this is not intended, allow the connection in a NetworkPolicy")
-    if not last_step(hop.end, DNAT) and (step["chain"].startswith("KUBE-") or step["table"].endswith("kube-proxy")):
+    if not last_step(hop.end, DNAT) and _is_of_proxy(step):
         intended = _intended(question, hop.node)
         return intended._replace(rule=problem.rule) if intended else problem._replace(fix=_CHECK_PROXY)
     return problem
@@ -91,15 +105,19 @@ def _untranslated(question: Question, hop: Hop) -> Problem | None:
     untracked = describe_step(last_step(hop.end, NOTRACK))
     if untracked:
         return Problem(FAILS, hop.node, "the request is not tracked, so no rule can translate it",
-                       "Exclude the addresses of services from this rule", untracked)
-    early = next((one for one in hop.end["steps"]
-                  if "nat" in one["table"].split() and one["position"] and one["effect"] == ACCEPT), None)
-    if early and early["hook"] in ("PREROUTING", "OUTPUT"):
+                       _EXCLUDE, untracked)
+    early = next(filter(_skips_translation, hop.end["steps"]), None)
+    if early:
         return Problem(FAILS, hop.node, "a rule accepts the request before it is translated",
-                       "Exclude the addresses of services from this rule", describe_step(early))
+                       _EXCLUDE, describe_step(early))
     hint = ". Also check kube-proxy's option nodePortAddresses" if frontend.kind == NODE_PORT else ""
     return _intended(question, hop.node) or Problem(FAILS, hop.node, f"no rule translates the {frontend.title}",
                                                     _CHECK_PROXY + hint)
+
+
+def _skips_translation(step: Mapping[str, Any]) -> bool:
+    return bool("nat" in step["table"].split() and step["hook"] in ("PREROUTING", "OUTPUT") and step["position"]) and (
+        step["effect"] == ACCEPT or (step["effect"] == RETURN and step["chain"] == step["hook"]))
 
 
 def _intended(question: Question, node: str) -> Problem | None:
