@@ -21,9 +21,7 @@
       cluster: cluster.yml
       node_name: node-1
       state_dir: /run/nodenet-demo
-      detect_local:
-        mode: cluster_cidr
-        cidrs: [10.244.0.0/16, "fd00:10:244::/48"]
+      detect_local: "{{ demo_detect_local }}"
   tasks:
     - name: Demo
       block:

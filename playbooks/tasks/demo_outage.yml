@@ -17,6 +17,7 @@
         cluster: cluster-scaled.yml
         node_name: node-1
         state_dir: /run/nodenet-demo
+        detect_local: "{{ demo_detect_local }}"
   vars:
     nodenet_results_dir: nodenet-results
   register: demo_audit
@@ -32,6 +33,7 @@
   ansible.builtin.assert:
     that:
       - demo_audit.verdict == 'broken'
+      - demo_audit.modules.kube_nat_chains is not changed
       - demo_audit.findings | selectattr('evidence', 'search', 'hardening') | length > 0
     success_msg: The node is broken, and the audit names the rule.
 

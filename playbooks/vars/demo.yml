@@ -1,4 +1,8 @@
 ---
+demo_detect_local:
+  mode: cluster_cidr
+  cidrs: [10.244.0.0/16, "fd00:10:244::/48"]
+
 # Requests that the demo sends, and the replies that it expects:
 #   from     network namespace of the client
 #   url      address of the service
