@@ -14,6 +14,7 @@ from pathlib import Path
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import STATE, AuditRequest, pack, unpack
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.modules import connection_probe, node_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import answer_of, format_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
@@ -81,6 +82,7 @@ def _check(text: str, *parts: str) -> None:
 
 @pytest.mark.slow
 def test_healthy_nodes(hosts: Hosts) -> None:
+    hosts["node1"].iptables("-A", "INPUT", "-p", "tcp", "--dport", "22", "-j", "DROP")
     for name, source in (("web2", "shop/cart"), ("dns", "shop/cart"), ("web2", "node1")):
         _check(_explain(hosts, name, source), "Yes. Request and reply pass node[1-2].", "-j DNAT", "That agrees")
     _check(_explain(hosts, "web2", frontend="node_port", via="node3"), "pass node[1-3].", "That agrees")
@@ -97,7 +99,6 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
 
 @pytest.mark.parametrize(("node", "command", "expected"), [
     ("node2", "iptables-legacy -w -I FORWARD -s 10.244.2.10 -j DROP", ("the reply is dropped", "FORWARD, rule 1")),
-    ("node1", "iptables-nft -I FORWARD -p tcp --sport 9000:65000 -j DROP", ("depends on the source port", "no reply")),
     ("node2", "sysctl -w net.ipv4.ip_forward=0", ("forward", "That agrees")),
     ("node1", "iptables-nft -t nat -F KUBE-SERVICES", ("no rule translates the cluster IP", "That agrees")),
     ("node1", "iptables-nft -t nat -I PREROUTING -j ACCEPT", ("before it is translated", "That agrees")),
@@ -105,7 +106,7 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
     ("node1", "iptables-nft -t nat -I PREROUTING -j DNAT --to 10.244.2.20", ("not an endpoint", "That agrees")),
     ("node1", "iptables-nft -N cali-fw-a; iptables-nft -A cali-fw-a -j DROP; iptables-nft -I FORWARD -j cali-fw-a",
      ("a network policy stops the request", "That agrees")),
-    ("node1", "iptables-nft -I FORWARD -m limit --limit 9/s -j DROP", ("It depends on -m limit", "no reply")),
+    ("node1", "iptables-nft -I FORWARD -m limit --limit 9/s -j DROP", ("It depends on: -m limit", "no reply")),
     ("node1", "ip route del 10.244.2.0/24", ("no route to 10.244.2.10 on node2", "no reply")),
     ("node2", "ip route del 10.244.1.0/24", ("no route to 10.244.1.20 on node1", "no reply")),
     ("node1", "ip route replace 10.244.2.0/24 via 192.0.2.254", ("does not lead to node2", "no reply")),
@@ -140,6 +141,14 @@ def test_a_firewall_blocks_the_tunnel(hosts: Hosts) -> None:
     _check(_explain(hosts, "web2"), "Yes.", "That agrees")
     hosts["node1"].iptables("-A", "INPUT", "-p", "udp", "--dport", "8472", "-j", "DROP")
     _check(_explain(hosts, "web2"), "node1: outer packets of the tunnel vx", "--dport 8472", "That agrees")
+
+
+def test_an_interface_that_saved_files_lack_gives_no_share(hosts: Hosts, tmp_path: Path) -> None:
+    hosts["node1"].iptables("-I", "FORWARD", "-i", "eth7", "-j", "DROP")
+    (tmp_path / "node1.iptables-save").write_text(hosts["node1"].save("ipv4"))
+    question = look_up(parse_names("shop/cart", "default/web1"), ITEMS)
+    paths = Follower(question, lambda node: SavedState(str(tmp_path / node))).paths()
+    _check(answer_of(question, paths, {}, {}).summary, "It depends on: the source address or an interface on node1")
 
 
 def test_a_probe_uses_only_pods_of_its_node(hosts: Hosts) -> None:

@@ -89,7 +89,7 @@ def _summary(paths: Sequence[Path]) -> tuple[str, str]:
         return PARTLY, f"Not always. {share} of the connections fail.{others}"
     conditions = _some(text for path in failing for text, _matches in path.assumptions)
     if conditions:
-        return UNKNOWN, f"It depends on {conditions}."
+        return UNKNOWN, f"It depends on: {conditions}."
     return UNKNOWN, f"Unknown for some paths. The others reach {reached}." if working else "Unknown."
 
 

@@ -27,7 +27,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.problems import find_problem, problem_of, target_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
 
-_OPEN_FIELDS = "the source port, the source address or an interface"
+_OPEN_FIELDS = "the source address or an interface"
+#: A port that Linux gives to clients. If it were left open, each rule that closes a port could match the reply.
+_SOURCE_PORT = 47123
 
 
 class NotRead(Exception):
@@ -55,7 +57,8 @@ class Follower:
     def _trace(self, node: str, packet: Mapping[str, Any]) -> list[End]:
         key = (node, *packet.items())
         if key not in self._traces:
-            result = trace_state(self._state_of(node), {**packet, "node_addresses": self._question.addresses_of(node)})
+            result = trace_state(self._state_of(node), {
+                **packet, "source_port": _SOURCE_PORT, "node_addresses": self._question.addresses_of(node)})
             self._traces[key] = _with_open_fields(result["ends"])
             for text in result["notes"]:
                 self.notes.setdefault(text, set()).add(node)
