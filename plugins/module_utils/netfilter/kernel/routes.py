@@ -23,7 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 # Constants of linux/rtnetlink.h, if_link.h, if_addr.h, ip.h and fib_rules.h.
 _GET_LINK, _GET_ADDRESS, _GET_ROUTE, _GET_RULE = 18, 22, 26, 34
 _LINK, _ADDRESS, _ROUTE, _NEXT_HOP = map(struct.Struct, ("=BBHiII", "=BBBBI", "=BBBBBBBBI", "=HBBi"))
-_LINK_NAME, _LINK_INFO, _LINK_FAMILIES = 3, 18, 26
+_LINK_NAME, _LINK_MASTER, _LINK_INFO, _LINK_FAMILIES = 3, 10, 18, 26
 _VXLAN_PORT, _BRIDGE_CALLS = 15, {IPV4: 36, IPV6: 37}
 _DESTINATION, _SOURCE, _INTERFACE, _GATEWAY, _METRIC, _PREFERRED, _MULTIPATH, _TABLE, _VIA = 1, 2, 4, 5, 6, 7, 9, 15, 18
 _CLONED, _DEAD, _INVERT = 0x200, 0x1, 0x2
@@ -53,6 +53,8 @@ class Link(NamedTuple):
     port: int = 0
     #: The families for which a bridge calls netfilter, whatever the sysctl says.
     calls_netfilter: Sequence[str] = ()
+    #: The bridge or bond that it is a port of.
+    master: str = ""
 
 
 class Route(NamedTuple):
@@ -75,17 +77,19 @@ def read_network() -> dict[str, Any]:
             # Routes first: then each of their interfaces is known, unless it was deleted since.
             routes, rules = ({family: [one for one in _dump(kernel, kind, number) if one[0] == number]
                               for family, number in _FAMILIES.items()} for kind in (_GET_ROUTE, _GET_RULE))
-            links = dict(map(_link, kernel.dump(_GET_LINK, bytes(_LINK.size))))
+            link_fields = {_LINK.unpack_from(one)[3]: dict(attributes(one, _LINK.size))
+                           for one in kernel.dump(_GET_LINK, bytes(_LINK.size))}
             addresses = kernel.dump(_GET_ADDRESS, bytes(_ADDRESS.size))
     except OSError as error:
         raise NetfilterError(f"the node's routes could not be read: {error}") from None
+    names = {index: _name(fields[_LINK_NAME]) for index, fields in link_fields.items()}
+    links = {names[index]: _link(fields, names) for index, fields in link_fields.items()}
     for message in addresses:
         family, length, _flags, _scope, index = _ADDRESS.unpack_from(message)
         fields = dict(attributes(message, _ADDRESS.size))
-        if index in links and family in _FAMILIES.values():
-            links[index][1].addresses.append(f"{_address(fields.get(2) or fields[1])}/{length}")
-    names = {index: name for index, (name, _link) in links.items()}
-    return {"links": dict(links.values()), "rules": {family: list(map(_rule, rules[family])) for family in rules},
+        if index in names and family in _FAMILIES.values():
+            links[names[index]].addresses.append(f"{_address(fields.get(2) or fields[1])}/{length}")
+    return {"links": links, "rules": {family: list(map(_rule, rules[family])) for family in rules},
             "routes": {family: list(filter(None, (_route(one, names) for one in messages)))
                        for family, messages in routes.items() if len(messages) <= MOST_ROUTES}}
 
@@ -99,15 +103,15 @@ def _dump(kernel: Netlink, kind: int, family: int) -> list[bytes]:
         raise
 
 
-def _link(message: bytes) -> tuple[int, tuple[str, Link]]:
-    fields = dict(attributes(message, _LINK.size))
+def _link(fields: Mapping[int, bytes], names: Mapping[int, str]) -> Link:
     info = dict(attributes(fields.get(_LINK_INFO, b"")))
     kind, data = _name(info.get(1, b"")), dict(attributes(info.get(2, b"")))
     ipv4 = dict(attributes(dict(attributes(fields.get(_LINK_FAMILIES, b""))).get(socket.AF_INET, b""))).get(1, b"")
-    return _LINK.unpack_from(message)[3], (_name(fields[_LINK_NAME]), Link(
+    return Link(
         kind, [], {name: _number(ipv4[4 * at:4 * at + 4]) for name, at in LINK_SYSCTLS.items()},
         int.from_bytes(data.get(_VXLAN_PORT, b""), "big") if kind == "vxlan" else 0,
-        [family for family, key in _BRIDGE_CALLS.items() if kind == "bridge" and _number(data.get(key, b""))]))
+        [family for family, key in _BRIDGE_CALLS.items() if kind == "bridge" and _number(data.get(key, b""))],
+        names.get(_number(fields.get(_LINK_MASTER, b"")), ""))
 
 
 def _route(message: bytes, names: Mapping[int, str]) -> Route | None:

@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits i
     TraceLimitError,
     check_branches,
     merged,
+    state_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Step
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
@@ -75,7 +76,7 @@ class Walk:
                     raise TraceLimitError(f"{MOST_COMPARISONS} comparisons with rules")
                 waiting: list[Branch] = []
                 for branch in active:
-                    for verdict in rule.run(branch):
+                    for verdict in _without_idle_assumptions(branch, rule.run(branch)):
                         if verdict.name in (JUMP, GOTO) and verdict.detail not in table.chains:
                             verdict = verdict._replace(name=UNKNOWN)
                         if branch.steps is not None and (self._all_steps or verdict.name != NO_MATCH):
@@ -98,6 +99,15 @@ class Walk:
         returning = RETURN if verdict.name == JUMP else None
         verdicts += [one for one in found if one.name != returning]
         return [one.branch for one in found if one.name == returning]
+
+
+def _without_idle_assumptions(branch: Branch, verdicts: list[Verdict]) -> list[Verdict]:
+    """Keep packets together if a rule leaves them as they are, whatever its unknown conditions say."""
+    if len(verdicts) > 1 and all(
+            one.name in (CONTINUE, NO_MATCH) and one.branch.assumptions != branch.assumptions
+            and state_of(one.branch) == state_of(branch) for one in verdicts):
+        return [verdicts[-1]._replace(branch=branch)]
+    return verdicts
 
 
 def _recorded(verdict: Verdict, before: Branch, step: Step) -> Verdict:

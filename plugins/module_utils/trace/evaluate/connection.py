@@ -1,36 +1,30 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Follows a connection through one node: the request, the reply, and with TCP, the client's next packet."""
+"""Follows a connection through one node: the request, the reply, and the next packet of each side."""
 
 from __future__ import annotations
 
 import math
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, printable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import LOST_REPLY, dropped
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.later_packets import LaterPackets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, NodePath
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import TCP
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    DESTINATION,
-    DESTINATION_PORT,
-    ESTABLISHED,
-    INVALID,
+    IN_INTERFACE,
     NEW,
     SOURCE,
-    SOURCE_PORT,
-    TCP_FLAGS,
     Branch,
-    Packets,
     Step,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     ANY,
-    LOOPBACK_INTERFACE,
     NO_INTERFACE,
     Ranges,
     interface_names,
@@ -40,9 +34,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     subtract,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import NO_ROUTE, UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP, UNKNOWN
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK, network_ranges
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, UNKNOWN
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question, assume
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK
 
 _WITH_REPLIES = (TCP, single(17), single(132))
 
@@ -51,7 +45,7 @@ class Exchange(NamedTuple):
     """One way of a connection. The request has the share and the assumptions of the whole way."""
 
     request: End
-    #: The reply and the client's next packet, as far as they are sent.
+    #: The reply and the client's next packet, as far as they are sent. A later reply that fails replaces both.
     later: tuple[End, ...] = ()
 
     @property
@@ -83,12 +77,14 @@ def connect(rules: RuleSet, first: Branch, from_node: bool, all_steps: bool = Fa
     """
     path, later_path = NodePath(rules, all_steps), NodePath(rules, False)
     exchanges = []
-    for request in path.follow(first._replace(steps=()), from_node):
+    first = first._replace(steps=())
+    for request in [end for one in (_with_chosen_source(rules, first) if from_node else [first])
+                    for end in path.follow(one, from_node)]:
         if request.verdict != ACCEPT or first.packets.protocol not in _WITH_REPLIES or (
                 first.packets.state != NEW and first.request is None):
             exchanges.append(Exchange(request))
         else:
-            exchanges += _combine(request, list(_later_packets(rules, later_path, request, from_node)))
+            exchanges += _combine(request, list(LaterPackets(rules, later_path, request, from_node).ways()))
     return exchanges
 
 
@@ -98,46 +94,33 @@ def sender(rules: RuleSet, destination: Ranges) -> Ranges:
         return destination
     found: Ranges = ()
     if rules.routing:
-        route = rules.routing.route_to(single(destination[0]))
-        found = network_ranges(route.source) if route.source else rules.routing.own_address(route, destination)
+        found = rules.routing.preferred_source(rules.routing.route_to(single(destination[0])), destination)
     return found or subtract(rules.local, LOOPBACK[rules.family]) or rules.local
+
+
+def _with_chosen_source(rules: RuleSet, branch: Branch) -> list[Branch]:
+    """Add the packets of an unbound socket, if routing rules give it another source or route than a bound one.
+
+    The kernel first looks for a route without a source. IPv4 needs one to go on. IPv6 keeps the one that it finds.
+    """
+    routing, packets = rules.routing, branch.packets
+    if not routing or not routing.has_selectors or packets.source != sender(rules, packets.destination):
+        return [branch]
+    route, usual = (routing.look_up(branch.restrict(IN_INTERFACE, NO_INTERFACE).restrict(SOURCE, source))[-1].route
+                    or NO_ROUTE for source in (single(0), packets.source))
+    is_found = route.type == UNICAST
+    source = (is_found and routing.preferred_source(route, packets.destination)) or packets.source
+    kept = route if route != usual and is_found == (rules.family == IPV6) else None
+    if source == packets.source and kept is None:
+        return [branch]
+    bound, unbound = assume(Question("the process", "it binds its socket to the source address"))(branch)
+    return list(filter(None, [bound, unbound and unbound.restrict(SOURCE, source)._replace(route=kept)]))
 
 
 def arrival_interface(rules: RuleSet, source: Ranges) -> Ranges:
     """Return the interface that leads to a single source; any interface if that is not known."""
     route = rules.routing.route_to(source) if rules.routing and only(source) is not None else NO_ROUTE
     return interface_names(route.interfaces[0]) if route.type == UNICAST and route.interfaces else ANY
-
-
-def _later_packets(rules: RuleSet, path: NodePath, end: End, from_node: bool) -> Iterator[tuple[End, ...]]:
-    request = end.branch.request or end.branch
-    is_tcp = request.packets.protocol == TCP
-
-    def after(earlier: Branch, packets: Packets, is_reply: bool, state: Ranges) -> Branch:
-        if rules.routing or packets.out_interface in (NO_INTERFACE, LOOPBACK_INTERFACE):
-            packets = packets._replace(out_interface=ANY)
-        return Branch(packets._replace(state=state), earlier.share, connection_mark=earlier.connection_mark,
-                      recent=earlier.recent, assumptions=earlier.assumptions, steps=(), request=request,
-                      is_reply=is_reply, tcp_flags=is_tcp * (TCP_FLAGS["ACK"] | TCP_FLAGS["SYN"] * is_reply),
-                      observer=earlier.observer)
-
-    sent = request.with_original_source().entered._replace(in_interface=end.branch.packets.in_interface)
-    for reply in path.follow(after(end.branch, end.branch.packets.reversed(), True, ESTABLISHED), end.is_local):
-        reply = _arriving(reply, sent.reversed())
-        if reply.verdict != ACCEPT or not is_tcp:
-            yield (reply,)
-            continue
-        # Without the reply, connection tracking does not accept the end of the handshake.
-        third = after(reply.branch, sent, False, ESTABLISHED if reply.branch.is_tracked else INVALID)
-        yield from ((reply, _arriving(one, request.packets)) for one in path.follow(third, from_node))
-
-
-def _arriving(end: End, expected: Packets) -> End:
-    """Return a failure if packets arrive with addresses or ports that their receiver does not know."""
-    if end.verdict != ACCEPT or all(intersect(end.branch.packets[position], expected[position])
-                                    for position in (SOURCE, DESTINATION, SOURCE_PORT, DESTINATION_PORT)):
-        return end
-    return End(DROP, dropped(end.branch, LOST_REPLY, "they are not translated like their request").branch)
 
 
 def _combine(request: End, ways: Sequence[tuple[End, ...]]) -> list[Exchange]:

@@ -5,15 +5,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import DESTINATION, SOURCE, Branch, Step
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
+    DESTINATION,
+    IN_INTERFACE,
+    OUT_INTERFACE,
+    SOURCE,
+    Branch,
+    Step,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     NO_INTERFACE,
     interface_names,
+    intersect,
     only_interface,
     subtract,
     union,
@@ -26,12 +34,18 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing 
     Routing,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP, Verdict
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import in_field, split_all
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import (
+    Question,
+    assume,
+    in_field,
+    split_all,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK, network_ranges
 
 #: The effects of steps in which the kernel itself drops packets.
 FORWARDING, UNROUTABLE, REVERSE_PATH, MARTIAN = "forwarding-off", "no-route", "rp-filter", "martian"
 BRIDGE, LOST_REPLY = "bridge-netfilter-off", "reply-not-translated"
+_BRIDGES_ANYWAY = Question("the version of the kernel", "it bridges translated packets although forwarding is off")
 
 
 def dropped(branch: Branch, effect: str, reason: str) -> Verdict:
@@ -40,15 +54,15 @@ def dropped(branch: Branch, effect: str, reason: str) -> Verdict:
 
 
 def route_output(host: Host, branch: Branch) -> list[Verdict]:
-    """Return the packets of a process with their routes."""
+    """Return the packets of a process with their routes, unless they have one."""
     if host.routing is None:
         return [Verdict(ACCEPT, branch)]
     return [_without_route(one) or _with_loopback_address(host.routing, one, (one.route or NO_ROUTE).interfaces[0])
-            or Verdict(ACCEPT, one) for one in host.routing.look_up(branch)]
+            or Verdict(ACCEPT, one) for one in ([branch] if branch.route else host.routing.look_up(branch))]
 
 
-def route_input(host: Host, branch: Branch) -> Iterator[Verdict]:
-    """Yield arriving packets with their routes."""
+def route_input(host: Host, branch: Branch, by_bridge: bool = False) -> Iterator[Verdict]:
+    """Yield arriving packets with their routes. ``by_bridge``: a bridge asks, because their destination is new."""
     routing, interface = host.routing, only_interface(branch.packets.in_interface)
     if routing is None:
         yield Verdict(ACCEPT, branch)
@@ -59,7 +73,11 @@ def route_input(host: Host, branch: Branch) -> Iterator[Verdict]:
     for one in routing.look_up(others) if others else ():
         failure = (_with_loopback_address(routing, one._replace(route=None), interface)
                    or _without_forwarding(routing, one, interface) or _without_route(one))
-        if failure or host.family != IPV4 or interface is None:
+        if failure and by_bridge and stays_on_bridge(one) and _without_forwarding(routing, one, interface):
+            passing, lost = assume(_BRIDGES_ANYWAY)(one) if host.family == IPV4 else (one, None)
+            yield from filter(None, [passing and Verdict(ACCEPT, passing),
+                                     lost and _without_forwarding(routing, lost, interface)])
+        elif failure or host.family != IPV4 or interface is None:
             yield failure or Verdict(ACCEPT, one)
         else:
             yield from _check_source(host, routing, one, interface)
@@ -78,8 +96,7 @@ def _without_route(branch: Branch) -> Verdict | None:
 
 def _without_forwarding(routing: Routing, branch: Branch, interface: str | None) -> Verdict | None:
     route = branch.route or NO_ROUTE
-    # A bridge itself passes on packets that were translated to one of its hosts.
-    if route.type in RECEIVED or (stays_on_bridge(routing, branch) and not bridge_bypass(routing, interface)):
+    if route.type in RECEIVED:
         return None
     name = f"net.{routing.family}.conf.all.forwarding"
     enabled = routing.sysctls[name] != "0"
@@ -129,12 +146,28 @@ def bridged(host: Host, branch: Branch) -> tuple[Branch | None, list[Branch]]:
     return split_all(branch, [in_field(DESTINATION, hosts), in_field(SOURCE, hosts)])
 
 
-def stays_on_bridge(routing: Routing, branch: Branch) -> bool:
-    """Return whether translated packets leave through the bridge on which they have arrived."""
-    interface = only_interface(branch.packets.in_interface)
-    first = branch.request or branch
-    return bool(routing.is_bridge(interface) and branch.route and branch.route.interfaces == (interface,)
-                and (first.original_source if branch.is_reply else first.original))
+def stays_on_bridge(branch: Branch) -> bool:
+    """Return whether the route of packets leads back to the bridge on which they have arrived."""
+    route = branch.route or NO_ROUTE
+    return route.type == UNICAST and route.interfaces == (only_interface(branch.packets.in_interface),)
+
+
+def on_ports(routing: Routing, branch: Branch, run: Callable[[Branch], list[Verdict]]) -> Iterator[Verdict]:
+    """Yield the verdicts of chains that see ports. The packets can use any port of their bridge."""
+    sides = {side: word for side, word in ((IN_INTERFACE, "come from"), (OUT_INTERFACE, "go to"))
+             if branch.packets[side] != NO_INTERFACE}
+    entering = branch
+    for side in sides:
+        entering = entering.restrict(side, routing.ports(branch.packets[side]))
+    for verdict in run(entering):
+        one = verdict.branch
+        for side, word in sides.items():
+            if one.packets[side] != entering.packets[side]:
+                names = [name for name in routing.links if intersect(interface_names(name), one.packets[side])]
+                text = Question("the port of the bridge", f"packets {word} {' or '.join(names) or 'another port'}")
+                one = one._replace(assumptions=(*one.assumptions, (text, True)))
+            one = one.restrict(side, branch.packets[side])
+        yield Verdict(verdict.name, one)
 
 
 def bridge_bypass(routing: Routing, interface: str | None) -> str:

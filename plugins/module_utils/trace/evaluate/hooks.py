@@ -91,7 +91,8 @@ class Hooks:
     def _reroute(self, verdicts: list[Verdict], is_changed: Callable[[Branch], bool]) -> list[Verdict]:
         """Look up the route of a process's packets again. The rest of the hook still sees the old interface."""
         return [each for one in verdicts for each in (
-            route_output(self._rules, one.branch) if one.name == ACCEPT and is_changed(one.branch) else [one])]
+            route_output(self._rules, one.branch._replace(route=None))
+            if one.name == ACCEPT and is_changed(one.branch) else [one])]
 
 
 def _by_priority(stages: Iterable[tuple[int, _Stage]]) -> list[_Stage]:

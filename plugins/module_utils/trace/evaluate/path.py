@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
@@ -14,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwa
     bridge_bypass,
     bridged,
     dropped,
+    on_ports,
     route_input,
     route_output,
     stays_on_bridge,
@@ -35,10 +37,16 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     Ranges,
     interface_names,
     only_interface,
+    subtract,
     union,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import RECEIVED, UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, Verdict
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import RECEIVED, UNICAST, Routing
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
+    ACCEPT,
+    LATE_FORWARD,
+    LATE_PREROUTING,
+    Verdict,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import decided
 
 
@@ -95,42 +103,49 @@ class NodePath:
         branch = branch._replace(untracked_state=INVALID).restrict(OUT_INTERFACE, NO_INTERFACE)
         if from_node:
             self._send(branch.restrict(IN_INTERFACE, NO_INTERFACE))
+        elif self._rules.routing and self._is_bridge(branch.packets.in_interface):
+            self._enter_bridge(self._rules.routing, branch)
         else:
-            for arrived in self._pass([branch], *self._on_bridge(branch.packets.in_interface, "PREROUTING")):
-                direct, routed = bridged(self._rules, arrived)
-                if direct is not None:
-                    self._bridge(direct)
-                self._receive(routed)
+            self._receive(self._pass([branch], "INGRESS", "PREROUTING"))
         return self._ends
 
     def _receive(self, branches: Iterable[Branch]) -> None:
-        routing = self._rules.routing
-        for one in self._pass(branches, "INGRESS", "PREROUTING"):
-            for routed in self._accepted(route_input(self._rules, one)):
-                arrival = routed.packets.in_interface
-                if routing and stays_on_bridge(routing, routed) and not bridge_bypass(routing, only_interface(arrival)):
-                    self._forward_on_bridge([routed], "FORWARD", "POSTROUTING")
+        """Handle packets after PREROUTING."""
+        for one in branches:
+            for routed in [one] if one.route else self._accepted(route_input(self._rules, one)):
+                local, remote = self._divide(routed, self._rules.received)
+                self._finish(self._pass(local, "INPUT"))
+                self._leave(self._pass(remote, "FORWARD", "POSTROUTING"))
+
+    def _enter_bridge(self, routing: Routing, branch: Branch) -> None:
+        """Handle packets from a host on a bridge. With bridge netfilter, the bridge calls the hooks of IP."""
+        bypass = bridge_bypass(routing, only_interface(branch.packets.in_interface))
+        for arrived in self._pass_ports([branch], "INGRESS", "BRIDGE PREROUTING"):
+            direct, others = bridged(self._rules, arrived)
+            for one in [direct, *others] if direct else others:
+                if bypass and one is direct and one.request and (one.request.original or one.request.original_source):
+                    self._accepted([dropped(one, BRIDGE, f"{bypass}, so the bridge does not translate them back")])
                     continue
-                for passed in self._pass([routed], *self._on_bridge(arrival, "INPUT")):
-                    local, remote = self._divide(passed, self._rules.received)
-                    self._finish(self._pass(local, "INPUT"))
-                    self._leave(self._pass(remote, "FORWARD", "POSTROUTING"))
+                for passed in [one] if bypass else self._pass([one], "PREROUTING"):
+                    if not subtract(passed.packets.destination, one.packets.destination):
+                        self._switch(passed, one is direct, not bypass)
+                        continue
+                    for routed in self._accepted(route_input(self._rules, passed, by_bridge=True)):
+                        self._switch(routed, stays_on_bridge(routed), True)
 
-    def _bridge(self, branch: Branch) -> None:
-        """Handle packets from one host on a bridge to another."""
-        interface = only_interface(branch.packets.in_interface) or ""
-        bypass = bridge_bypass(self._rules.routing, interface) if self._rules.routing else ""
-        request, branch = branch.request, branch._replace(route=Route(0, "", UNICAST, 0, (interface,)))
-        if bypass and request and (request.original or request.original_source):
-            self._accepted([dropped(branch, BRIDGE, f"{bypass}, so the bridge does not translate them back")])
-        elif bypass:
-            self._forward_on_bridge([branch])
-        else:
-            self._forward_on_bridge(self._pass([branch], "PREROUTING"), "FORWARD", "POSTROUTING")
-
-    def _forward_on_bridge(self, branches: Iterable[Branch], *hooks: str) -> None:
-        leaving = [one.restrict(OUT_INTERFACE, one.packets.in_interface) for one in branches]
-        self._finish(self._pass(leaving, "BRIDGE FORWARD", *hooks, "BRIDGE POSTROUTING"))
+    def _switch(self, branch: Branch, to_port: bool, calls_ip: bool) -> None:
+        """Pass packets on a bridge to another port, or up to this node."""
+        bridge, passing = branch.packets.in_interface, self._pass_ports([branch], LATE_PREROUTING)
+        if not to_port:
+            passing = self._pass(self._pass_ports(passing, "BRIDGE INPUT"), "INGRESS")
+            self._receive(passing if calls_ip else self._pass(passing, "PREROUTING"))
+            return
+        route = branch.route or Route(0, "", UNICAST, 0, (only_interface(bridge) or "",))
+        passing = self._pass_ports([one.restrict(OUT_INTERFACE, bridge)._replace(route=route, is_bridged=True)
+                                    for one in passing], "BRIDGE FORWARD")
+        passing = self._pass_ports(self._pass(passing, *["FORWARD"] * calls_ip), LATE_FORWARD)
+        passing = self._pass_ports(_arrived_on(NO_INTERFACE, passing), "BRIDGE POSTROUTING")
+        self._finish(_arrived_on(bridge, self._pass_ports(self._pass(passing, *["POSTROUTING"] * calls_ip), "EGRESS")))
 
     def _send(self, branch: Branch) -> None:
         """Handle packets of a process on this node."""
@@ -154,12 +169,21 @@ class NodePath:
 
     def _leave(self, branches: Iterable[Branch]) -> None:
         for one in branches:
-            bridge = self._on_bridge(one.packets.out_interface, "OUTPUT", "POSTROUTING")
-            self._finish(self._pass([one], "EGRESS", *bridge))
+            passing = self._pass(_arrived_on(NO_INTERFACE, [one]), "EGRESS")
+            if self._is_bridge(one.packets.out_interface):
+                passing = self._pass_ports(passing, "BRIDGE OUTPUT", "BRIDGE POSTROUTING", "EGRESS")
+            self._finish(_arrived_on(one.packets.in_interface, passing))
 
-    def _on_bridge(self, interface: Ranges, *hooks: str) -> list[str]:
-        routing = self._rules.routing
-        return [f"BRIDGE {hook}" for hook in hooks] if routing and routing.is_bridge(only_interface(interface)) else []
+    def _is_bridge(self, interface: Ranges) -> bool:
+        return bool(self._rules.routing and self._rules.routing.is_bridge(only_interface(interface)))
+
+    def _pass_ports(self, passing: list[Branch], *hooks: str) -> list[Branch]:
+        """Like :meth:`_pass`, for hooks that see the ports of a bridge instead of the bridge."""
+        for hook in hooks:
+            if self._rules.routing and hook in self._rules.hooks:
+                passing = self._accepted(each for one in passing for each in on_ports(
+                    self._rules.routing, one, partial(self._hooks.run, hook)))
+        return passing
 
     def _pass(self, branches: Iterable[Branch], *hooks: str, translate: bool = True) -> list[Branch]:
         """Return the packets that pass all of the hooks."""
@@ -175,6 +199,11 @@ class NodePath:
 
     def _finish(self, branches: Iterable[Branch]) -> None:
         self._ends += [End(ACCEPT, branch) for branch in branches]
+
+
+def _arrived_on(interface: Ranges, branches: Iterable[Branch]) -> list[Branch]:
+    """Set the incoming interface, which the last hooks do not see."""
+    return [one.restrict(IN_INTERFACE, interface) for one in branches]
 
 
 def _through_loopback(branches: Iterable[Branch]) -> list[Branch]:

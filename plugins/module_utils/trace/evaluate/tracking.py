@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
     SOURCE,
     SOURCE_PORT,
     STATE,
+    TCP_FLAGS,
     UNTRACKED,
     Branch,
 )
@@ -39,7 +40,7 @@ def track(branch: Branch, family: str) -> Iterator[Branch]:
     branch = branch._replace(untracked_state=())
     if branch.request is not None and not (branch.request.is_tracked and branch.request.zone == branch.zone):
         # The kernel does not know the connection, and a SYN-ACK cannot open one.
-        state = INVALID if branch.is_reply and branch.packets.protocol == TCP else NEW
+        state = INVALID if branch.tcp_flags & TCP_FLAGS["SYN"] else NEW
         branch = branch.restrict(STATE, state)._replace(request=None, is_reply=False, connection_mark=0)
     others: Branch | None = branch
     if family == IPV6:

@@ -24,7 +24,7 @@ _LOOPBACK_ADDRESS = {IPV4: network_ranges("127.0.0.1"), IPV6: network_ranges("::
 
 def untrack(branch: Branch) -> list[Verdict]:
     """Keep packets from connection tracking. This changes nothing for packets that it knows already."""
-    return [Verdict(CONTINUE, branch._replace(untracked_state=UNTRACKED) if branch.untracked_state else branch)]
+    return [Verdict(CONTINUE, branch if branch.is_tracked else branch._replace(untracked_state=UNTRACKED))]
 
 
 def set_zone(branch: Branch, zone: int) -> list[Verdict]:

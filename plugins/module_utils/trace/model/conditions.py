@@ -43,6 +43,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 #: The flags that packets of a TCP connection can have, by state.
 _POSSIBLE_FLAGS = {NEW: [TCP_FLAGS["SYN"]], ESTABLISHED: [
     TCP_FLAGS["RST"], *(TCP_FLAGS["ACK"] | TCP_FLAGS[name] for name in ("ACK", "SYN", "FIN", "PSH", "RST", "URG"))]}
+_OPPOSITE = {field.SOURCE: field.DESTINATION, field.DESTINATION: field.SOURCE,
+             field.SOURCE_PORT: field.DESTINATION_PORT, field.DESTINATION_PORT: field.SOURCE_PORT}
 
 
 def with_tcp_flags(test: Callable[[int], object], text: str) -> Split:
@@ -67,7 +69,7 @@ def in_state(states: Ranges, translations: Collection[str], text: str) -> Split:
             return branch, branch
         if branch.untracked_state:
             return decided(branch, intersect(branch.untracked_state, states))
-        translated = {is_translated(branch.request or branch, name) for name in translations}
+        translated = {is_translated(branch.request or branch, name) for name in translations if branch.is_tracked}
         if True in translated:
             return branch, None
         matching, others = branch.split(field.STATE, states)
@@ -112,6 +114,19 @@ def in_original(position: int, values: Ranges) -> Split:
             return branch.split(position, values)
         one, other = (part and branch for part in branch.with_original_source().split(position, values))
         return (one, other) if one is None or other is None else assume("the source before translation")(branch)
+
+    return split
+
+
+def in_reply(position: int, values: Ranges) -> Split:
+    """Match packets by a field that the replies of their connection have before they are translated back."""
+    def split(branch: Branch) -> Parts:
+        if branch.any_history:
+            return branch, branch
+        if branch.request is None:
+            return branch.split(_OPPOSITE[position], values)
+        one, other = (part and branch._replace(request=part) for part in split(branch.request))
+        return one, other
 
     return split
 

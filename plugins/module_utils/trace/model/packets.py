@@ -113,6 +113,8 @@ class Branch(NamedTuple):
     #: None before routing, and if routes are unknown.
     route: Route | None = None
     observer: Observer | None = None
+    #: True while a bridge passes the packets from one port to another.
+    is_bridged: bool = False
 
     @property
     def is_tracked(self) -> bool:

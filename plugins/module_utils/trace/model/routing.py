@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     Ranges,
     interface_names,
     intersect,
+    only_interface,
     single,
     union,
 )
@@ -94,6 +95,8 @@ class Routing:
         self.routes = [route._replace(interfaces=tuple(route.interfaces))
                        for route in (Route(*one) for one in network["routes"][family])]
         self._rules = [(rule, list(_selectors(rule))) for rule in network["rules"][family] or _DEFAULT_RULES]
+        #: Whether routes can depend on more than the destination.
+        self.has_selectors = any(selectors for _rule, selectors in self._rules)
         self._table = lru_cache(maxsize=None)(
             lambda table, suppressed: _Table((one for one in self.routes if one.table == table), suppressed))
 
@@ -145,11 +148,25 @@ class Routing:
 
     def own_address(self, route: Route, destination: Ranges) -> Ranges:
         """Return the address that the node has on a route; nothing if it has none at all."""
-        neighbour = network_ranges(route.gateway) if route.gateway else destination
-        own = [text for name in route.interfaces for text in self.networks(name)]
-        found = [text for text in own if intersect(network_ranges(text), neighbour)] or own or [
-            text for name in self.links for text in self.networks(name)]
+        own = [text for name in (route.interfaces if route.type == UNICAST else ["lo"]) for text in self.networks(name)]
+        found = own or [text for name in self.links for text in self.networks(name)]
+        if self.family == IPV6:
+            if route.type == "local":
+                return destination
+            found.sort(key=lambda text: _ipv6_distance(text, destination[0]))
+        elif own:
+            neighbour = network_ranges(route.gateway) if route.gateway else destination
+            found.sort(key=lambda text: not intersect(network_ranges(text), neighbour))
         return network_ranges(found[0].partition("/")[0]) if found else ()
+
+    def preferred_source(self, route: Route, destination: Ranges) -> Ranges:
+        """Return the source that a process gets on a route."""
+        return network_ranges(route.source) if route.source else self.own_address(route, destination)
+
+    def ports(self, bridge: Ranges) -> Ranges:
+        """Return the ports of a bridge; any interface if they are not known."""
+        name = only_interface(bridge)
+        return union(interface_names(port) for port, link in self.links.items() if link.master == name) or ANY
 
     def sysctl(self, interface: str | None, name: str) -> int:
         """Return the larger one of ``net.ipv4.conf.all.NAME`` and that of an interface, which is what counts."""
@@ -159,6 +176,12 @@ class Routing:
     def is_bridge(self, interface: str | None) -> bool:
         """Return whether an interface is a bridge."""
         return interface in self.links and self.links[interface or ""].kind == "bridge"
+
+
+def _ipv6_distance(network: str, destination: int) -> int:
+    """Return the bits of an address behind those that its prefix has in common with a destination (RFC 6724)."""
+    address, _slash, length = network.partition("/")
+    return max((network_ranges(address)[0] ^ destination).bit_length(), 128 - int(length))
 
 
 def _selectors(rule: Mapping[str, Any]) -> Iterator[Split]:

@@ -24,6 +24,8 @@ FILTER, NAT, ROUTE = "filter", "nat", "route"
 #: Where the kernel tracks connections, and by hook, where it translates addresses.
 CONNTRACK_PRIORITY = -200
 NAT_PRIORITIES = {"PREROUTING": -100, "OUTPUT": -100, "INPUT": 100, "POSTROUTING": 100}
+#: The parts of two hooks of a bridge that follow its call of the hook of IP.
+LATE_PREROUTING, LATE_FORWARD = "BRIDGE PREROUTING, after IP", "BRIDGE FORWARD, after IP"
 
 
 class Verdict(NamedTuple):

@@ -55,7 +55,14 @@ def address_range(text: str) -> Ranges:
     if text in ("0.0.0.0/0", "::/0"):
         return ANY
     first, _dash, last = text.partition("-")
-    return (network_ranges(first)[0], network_ranges(last)[1]) if last else network_ranges(first)
+    return (_in_rule(first)[0], _in_rule(last)[1]) if last else _in_rule(first)
+
+
+def _in_rule(text: str) -> Ranges:
+    """Like :func:`network_ranges`, but ``::ffff:192.0.2.1`` is an IPv6 address, as it is for the kernel."""
+    first, end = network_ranges(text)
+    mapped = 0xFFFF << 32 if text.startswith("::ffff:") and "." in text and end <= 1 << 32 else 0
+    return first + mapped, end + mapped
 
 
 def number_range(text: str) -> Ranges:

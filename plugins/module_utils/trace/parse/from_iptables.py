@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from heapq import merge
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import Meaning, meanings
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
@@ -38,6 +39,7 @@ _HOOKS = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
 _PRIORITIES = {"raw": -300, "mangle": -150, "filter": 0, "security": 150}
 #: Chains with more rules are searched by destination.
 _LONG_CHAIN = 32
+_MAPPED = re.compile(r"(?<!\S)(! |)-([sd]) (?=::ffff:\d+\.)")
 _single_destination = re.compile(r"-d ([0-9a-f.:]+)/(?:32|128) ").match
 
 
@@ -52,6 +54,21 @@ class _Index(NamedTuple):
     others: list[int]
 
 
+def _keeping_mapped(rule: str) -> str:
+    """Write IPv4-mapped networks as ranges. ``meanings`` takes them for IPv4, and ``::ffff:0.0.0.0/96`` for all."""
+    return _MAPPED.sub(lambda found: f"-m iprange {found[1]}--{'src' if found[2] == 's' else 'dst'}-range ",
+                       rule) if "::ffff:" in rule else rule
+
+
+def _priority(table: str, hook: str, host: Host) -> int:
+    if table == "security" + LEGACY_SUFFIX:
+        return 50
+    if (table, hook) == ("security", "INPUT") and host.routing:
+        # The name does not tell the backend. With the priority of nat, both orders are evaluated.
+        return NAT_PRIORITIES[hook]
+    return _PRIORITIES.get(table.partition(" ")[0], NAT_PRIORITIES.get(hook, 0))
+
+
 class IptablesTable:
     """Implements :class:`RuleTable`."""
 
@@ -61,7 +78,7 @@ class IptablesTable:
         self._host, self._cache = host, cache
         kind = name.partition(" ")[0]
         self.base_chains: Sequence[BaseChain] = [
-            BaseChain(hook, _PRIORITIES.get(kind, NAT_PRIORITIES.get(hook, 0)),
+            BaseChain(hook, _priority(name, hook, host),
                       {"nat": NAT, "mangle": ROUTE}.get(kind, FILTER), name, hook, table.policies.get(hook, ACCEPT))
             for hook in _HOOKS if hook in table.chains]
 
@@ -70,7 +87,7 @@ class IptablesTable:
         found: tuple[Rule, ...] | None = self._cache.get(rule)
         if found is None:
             try:
-                found = tuple(map(self._rule, meanings(rule, self._host.family)))
+                found = tuple(map(self._rule, meanings(_keeping_mapped(rule), self._host.family)))
             except (ValueError, LookupError):
                 found = (unreadable_rule(rule),)
             self._cache[rule] = found

@@ -16,13 +16,22 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, interface_names, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import BaseChain, Rule, unreadable_rule
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
+    LATE_FORWARD,
+    LATE_PREROUTING,
+    BaseChain,
+    Rule,
+    unreadable_rule,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.nftables_rules import RuleParser
 
 _HOOK = re.compile(r"type (\w+) hook (\w+) (?:device (\S+) |devices = \{(.*?)\} )?priority (-?\w+)(?: ([+-] \d+))?;"
                    r"(?: policy (\w+);)?")
 _PRIORITIES = {"raw": -300, "mangle": -150, "dstnat": -100, "filter": 0, "security": 50, "out": 100, "srcnat": 100}
+_BRIDGE_PRIORITIES = {**_PRIORITIES, "dstnat": -300, "filter": -200, "srcnat": 300}
+#: The priority at which a bridge calls the hook of IP, and the name for the chains that follow.
+_CALLS_OF_IP = {"BRIDGE PREROUTING": (0, LATE_PREROUTING), "BRIDGE FORWARD": (-1, LATE_FORWARD)}
 _NAMED_SET = re.compile(r'(!= )?@([^\s,"]+)(?! \{)(?= |$)')
 _ADDRESS = r"(\d+(?:\.\d+){3}|[0-9a-f]*:[0-9a-f]*:[0-9a-f:]*)"
 _destination = re.compile(rf"ip6? daddr (?:[^@{{!]*@\S+ \{{ )?{_ADDRESS} ").search
@@ -53,9 +62,13 @@ class NftablesTable:
                                  "hook")
         kind, hook, device, devices, priority, offset, policy = found.groups("")
         names = union(interface_names(name.strip('" ').replace("*", "+")) for name in (device or devices).split(","))
-        number = _PRIORITIES[priority] if priority in _PRIORITIES else int(priority)
-        return BaseChain("BRIDGE " * self._bridge + hook.upper(), number + int(offset.replace(" ", "") or 0), kind,
-                         self._name, chain, policy or "accept", names if hook in ("ingress", "egress") else ANY)
+        named = _BRIDGE_PRIORITIES if self._bridge else _PRIORITIES
+        number = int(named.get(priority, priority)) + int(offset.replace(" ", "") or 0)
+        place = "BRIDGE " * self._bridge + hook.upper()
+        if place in _CALLS_OF_IP and number > _CALLS_OF_IP[place][0]:
+            place = _CALLS_OF_IP[place][1]
+        return BaseChain(place, number, kind, self._name, chain, policy or "accept",
+                         names if hook in ("ingress", "egress") else ANY)
 
     def compiled(self, rule: str) -> tuple[Rule, ...]:
         """Return what a rule means."""

@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.opti
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.conditions import (
     in_original,
+    in_reply,
     in_state,
     of_connection,
     with_history,
@@ -50,8 +51,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables
 )
 
 _FLAGS = {**TCP_FLAGS, "ALL": 0x3F, "NONE": 0}
-_ORIGINAL = {"--ctorigdst": field.DESTINATION, "--ctorigdstport": field.DESTINATION_PORT, "--ctorigsrc": field.SOURCE,
-             "--ctorigsrcport": field.SOURCE_PORT}
+_TUPLE = {"dst": field.DESTINATION, "dstport": field.DESTINATION_PORT, "src": field.SOURCE,
+          "srcport": field.SOURCE_PORT}
 _HEAD = {"-s": field.SOURCE, "-d": field.DESTINATION, "-p": field.PROTOCOL, "-i": field.IN_INTERFACE,
          "-o": field.OUT_INTERFACE}
 _PORTS = {"--sport": field.SOURCE_PORT, "--dport": field.DESTINATION_PORT, "--sports": field.SOURCE_PORT,
@@ -135,8 +136,9 @@ def _icmp(option: Option, _host: Host) -> Split | None:
 
 def _state(option: Option, _host: Host) -> Split | None:
     name, _negated, values = option
-    if name in _ORIGINAL:
-        return in_original(_ORIGINAL[name], (port_range if name.endswith("port") else network_ranges)(values[0]))
+    if name.startswith(("--ctorig", "--ctrepl")):
+        numbers = (port_range if name.endswith("port") else network_ranges)(values[0])
+        return (in_original if "orig" in name else in_reply)(_TUPLE[name[len("--ctorig"):]], numbers)
     if name == "--ctdir":
         return with_history(lambda branch: branch.is_reply == (values[0] == "REPLY"))
     if name == "--ctproto":

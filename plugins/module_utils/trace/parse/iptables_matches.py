@@ -31,9 +31,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits i
     Split,
     assume,
     at_random,
+    decided,
     in_any,
     in_field,
     negate,
+    never,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_range
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.ipsets import set_members
@@ -128,6 +130,23 @@ def _packet_type(option: Option, host: Host) -> Split:
     return with_packet_type(host, option[2][0])
 
 
+def _bridge_port(option: Option, host: Host) -> Split | None:
+    routing = host.routing
+    if routing is None:
+        return None
+    assumed = assume(" ".join(["-m physdev", option[0], *option[2]]))
+
+    def split(branch: Branch) -> Parts:
+        if branch.any_history:
+            return branch, branch
+        if option[0] in ("--physdev-is-bridged", "--physdev-is-out"):
+            return decided(branch, branch.is_bridged)
+        interface = only_interface(branch.packets.in_interface)
+        return (assumed if branch.is_bridged or interface is None or routing.is_bridge(interface) else never)(branch)
+
+    return split
+
+
 def _statistic(options: Sequence[Option], _host: Host) -> Split:
     """Send a part of the packets on another branch."""
     values = {name: values[0] for name, _negated, values in options if values}
@@ -141,9 +160,11 @@ def _statistic(options: Sequence[Option], _host: Host) -> Split:
 
 #: Matches whose options can be evaluated one by one. The functions return None for an option that they do not know.
 SINGLE_OPTIONS: Mapping[str, Callable[[Option, Host], Split | None]] = {
-    "iprange": _address_range, "pkttype": _packet_type,
+    "iprange": _address_range, "pkttype": _packet_type, "physdev": _bridge_port,
 }
 #: Matches whose options depend on each other.
 DEPENDENT_OPTIONS: Mapping[str, Callable[[Sequence[Option], Host], Split]] = {
     "addrtype": _address_type, "recent": _recent, "statistic": _statistic, "set": _set, "rpfilter": _reverse_path,
+    # Traced packets have no extension headers.
+    **dict.fromkeys(("rt", "frag"), lambda _options, _host: never),
 }

@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.actions 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.conditions import (
     address_types,
     in_original,
+    in_reply,
     in_state,
     of_connection,
     with_history,
@@ -29,6 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.conditio
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import STATES, TCP_FLAGS, Branch
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    LOOPBACK_INTERFACE,
     Ranges,
     contains,
     interface_names,
@@ -90,24 +92,23 @@ class Key(NamedTuple):
     def equals(self, value: str) -> Split:
         """Return the condition that the expression has a value. It is assumed if the value is not known."""
         with suppress(ValueError, LookupError):
-            if self.numbers and self.among:
-                return self.among(self.numbers(value))
             if self.named:
                 return self.named(value)
+            if self.numbers and self.among:
+                return self.among(self.numbers(value))
         return assume(f"{self.text} {value}")
 
 
 def read_key(text: str, start: int, host: Host, bridge: bool) -> Key | None:
     """Return the expression at a position of a rule; None if it is unknown.
 
-    ``bridge``: the rule is in a table of that family. There, interfaces are ports, which a trace does not know.
+    ``bridge``: the rule is in a table of that family. There, a trace does not know whether connections are tracked.
     """
     for pattern, build in _KEYS:
         found = _compiled(pattern).match(text, start)
         if found is not None:
             key = build(host, found[0], *found.groups())
-            hidden = key.position in (field.IN_INTERFACE, field.OUT_INTERFACE) or key.text.startswith("ct ")
-            return Key(key.text) if bridge and hidden else key
+            return Key(key.text) if bridge and key.text.startswith("ct ") else key
     return None
 
 
@@ -115,6 +116,9 @@ def requirements(key: Key, family: str) -> Iterator[Split]:
     """Yield the conditions under which a packet has an expression at all. They also hold with ``!=``."""
     words = key.text.split(" ")
     if not {"ip6" if family == IPV4 else "ip", "arp"}.isdisjoint(words[:1] + words[2:3]):
+        yield never
+    elif words[0] == "frag" or words[:2] in (["rt", "type"], ["rt", "seg-left"]):
+        # Traced packets have no extension headers.
         yield never
     elif words[0] in TRANSPORTS:
         yield in_field(field.PROTOCOL, single(protocol_number(words[0])))
@@ -182,6 +186,10 @@ def _mark(_host: Host, text: str, kind: str, operations: str) -> Key:
 
 
 def _status(text: str, value: str) -> Split:
+    if value in ("confirmed", "seen-reply"):
+        return of_connection(with_history(lambda branch: branch.packets.state != field.NEW or (
+            value == "confirmed" and (branch.request or branch.packets.in_interface == LOOPBACK_INTERFACE))),
+            f"{text} {value}")
     if not {DNAT, SNAT}.issuperset(_names(value)):
         raise ValueError(value)
     return in_state((), _names(value), f"{text} {value}")
@@ -199,7 +207,11 @@ def _tcp_flags(_host: Host, text: str, mask: str | None) -> Key:
         return with_tcp_flags(lambda flags: flags & expected if any_flag else flags & examined == expected,
                               f"{text} {value.lstrip('~')}")
 
-    return Key(text, named=named)
+    def among(values: Ranges) -> Split:
+        examined = bits(mask or "0xff")
+        return with_tcp_flags(lambda flags: contains(values, flags & examined), f"{text} in {values}")
+
+    return Key(text, lambda value: single(bits(value)), among, named=named)
 
 
 def _route(host: Host, text: str, side: str, flags: str, result: str) -> Key:
@@ -244,14 +256,21 @@ _KEYS: Sequence[tuple[str, Callable[..., Key]]] = [
     (r"ct status(?! &)", lambda _host, text: Key(text, named=partial(_status, text))),
     (r"ct status & ([sd]nat)", lambda _host, text, name: Key(text, named=lambda value: (
         _status(text, name) if value == name else negate(_status(text, name))))),
-    (r"ct original (?:ip6? )?([sd]addr|proto-src|proto-dst)", lambda _host, text, name: Key(
+    (r"ct (original|reply) (?:ip6? )?([sd]addr|proto-src|proto-dst)", lambda _host, text, side, name: Key(
         text, address_range if name.endswith("addr") else _ports,
-        lambda values: of_connection(in_original(_FIELDS[name], values), text))),
+        lambda values: of_connection((in_reply if side == "reply" else in_original)(_FIELDS[name], values), text))),
     (r"ct direction", lambda _host, text: Key(text, named=lambda value: of_connection(
         with_history(lambda branch: branch.is_reply == (value == "reply")), f"{text} {value}"))),
     (r"(icmp|icmpv6) type", _icmp_type),
     (rf"tcp flags(?: & ({_FLAG_LIST}))?", _tcp_flags),
     (r"meta nfproto|meta protocol|ether type", lambda host, text: Key(
         text, named=lambda value: always if value in (host.family, NFT_FAMILIES[host.family]) else never)),
+    (r"meta ([io])iftype", lambda _host, text, side: _field(
+        text, field.IN_INTERFACE if side == "i" else field.OUT_INTERFACE,
+        {"loopback": LOOPBACK_INTERFACE}.__getitem__)),
+    # Traced packets are no fragments.
+    (r"ip frag-off & (?:8191|16383|0x[13]fff)", lambda _host, text: Key(
+        text, number_range, lambda values: always if contains(values, 0) else never)),
+    (r"exthdr (?:frag|rt)", lambda _host, text: Key(text, named={"exists": never, "missing": always}.__getitem__)),
     (r"meta pkttype", lambda host, text: Key(text, named=partial(with_packet_type, host))),
 ]

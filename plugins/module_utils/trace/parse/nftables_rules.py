@@ -82,8 +82,8 @@ _UNKNOWN_ACTIONS = r"queue|tproxy|synproxy|fwd|xt target|#.*"
 _NEXT = re.compile("|".join([*_VERDICTS, *TRANSPORTS, _UNKNOWN_ACTIONS, "reject|[sd]nat|masquerade|redirect|notrack",
                              "ip6?|th|meta|ct|fib|[io]if(?:name)?|limit|add|update|numgen|xt|flow|meter|dup"]))
 #: What can be set without an effect on the way of a packet.
-_HARMLESS = re.compile(r"tcp option .*|meta (?:priority|secmark)|ip6? (?:dscp|ecn|flowlabel)|udp checksum"
-                       r"|ct (?:helper|timeout|event|label|secmark|expectation)")
+_HARMLESS = re.compile(r"tcp option .*|meta (?:priority|secmark)|ip6? (?:dscp|ecn|flowlabel|ttl|hoplimit)"
+                       r"|udp checksum|ct (?:helper|timeout|event|label|secmark|expectation)")
 _NAT_FLAGS = r"(?:random|fully-random|persistent)(?:,\S+)?"
 
 
@@ -251,7 +251,9 @@ def _comparison(key: Key, operator: str, value: str) -> Split:
         below = (0, key.numbers(value)[operator in ("<=", ">")])
         return key.among(intersect(ANY, below if below[1] else ()) if operator[0] == "<" else (below[1], ANY[1]))
     if key.text == "ct status" and operator in ("==", "!="):
-        # This compares all bits, also those that the kernel uses for itself.
+        # This compares all bits, also those that the kernel uses for itself. A translation always sets one.
+        if value in (DNAT, SNAT):
+            return never if operator == "==" else always
         return assume(f"{key.text} {operator} {value}")
     split = key.equals(f"~{value}" if key.text == "tcp flags" and operator in ("", "!") else value)
     return negate(split) if operator in ("!=", "!") else split

@@ -1,0 +1,136 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Follows the packets that come after the first one of a connection, in both directions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import (
+    LOST_REPLY,
+    UNROUTABLE,
+    dropped,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, NodePath
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import TCP
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import state_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
+    DESTINATION,
+    DESTINATION_PORT,
+    ESTABLISHED,
+    INVALID,
+    NEW,
+    SOURCE,
+    SOURCE_PORT,
+    TCP_FLAGS,
+    Branch,
+    Packets,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
+    LOOPBACK_INTERFACE,
+    NO_INTERFACE,
+    intersect,
+    only,
+    only_interface,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question, assume
+
+
+class _Flow(NamedTuple):
+    """What connection tracking knows between two packets."""
+
+    #: The first packet that it has seen, after all rules. Until then, the untracked request.
+    first: Branch
+    mark: int
+    opened_by_server: bool = False
+    is_answered: bool = False
+
+    def after(self, packet: Branch, from_server: bool) -> _Flow:
+        """Return the flow after a packet has passed the node."""
+        if not packet.is_tracked:
+            return self
+        if packet.request is None:
+            return self if self.first.is_tracked else _Flow(packet, packet.connection_mark, from_server)
+        return self._replace(mark=packet.connection_mark, is_answered=self.is_answered or packet.is_reply)
+
+
+class LaterPackets:
+    """The rest of a connection whose request has passed the node."""
+
+    def __init__(self, rules: RuleSet, path: NodePath, request: End, from_node: bool) -> None:
+        self._rules, self._path, self._request, self._from_node = rules, path, request, from_node
+        self._first: Branch = request.branch.request or request.branch
+        #: The request as the server gets it, and as the client sends it.
+        self._received = request.branch.packets
+        self._sent = self._first.with_original_source().entered._replace(in_interface=self._received.in_interface)
+        self._is_tcp = self._sent.protocol == TCP
+
+    def ways(self) -> Iterator[tuple[End, ...]]:
+        """Yield ``Exchange.later`` for each way."""
+        request = self._request.branch
+        if not self._request.is_local and only(self._received.source) is not None:
+            request.observe(self._received.destination, self._received.source)
+            if self._received.source == self._received.destination:
+                yield (_lost(request._replace(steps=()), LOST_REPLY,
+                             "the client is its own endpoint, and its request is not masqueraded"),)
+                return
+        opened = _Flow(self._first, request.connection_mark)
+        for reply, answered in self._follow(request, opened, True, TCP_FLAGS["SYN"]):
+            if reply.verdict != ACCEPT:
+                yield (reply,)
+                continue
+            for third, flow in self._follow(reply.branch, answered, False):
+                if third.verdict != ACCEPT or (not self._is_tcp and flow == opened._replace(is_answered=True)):
+                    yield reply, third
+                    continue
+                for fourth, _flow in self._follow(third.branch, flow, True):
+                    last = third.branch._replace(share=fourth.branch.share, assumptions=fourth.branch.assumptions)
+                    yield (reply, End(ACCEPT, last)) if fourth.verdict == ACCEPT else (fourth,)
+
+    def _follow(self, earlier: Branch, flow: _Flow, from_server: bool, flags: int = 0) -> Iterator[tuple[End, _Flow]]:
+        """Yield the ends of the next packet. ``flags``: those of TCP besides ACK."""
+        packets, expected = ((self._received.reversed(), self._sent.reversed()) if from_server
+                             else (self._sent, self._received))
+        if self._rules.routing or packets.out_interface in (NO_INTERFACE, LOOPBACK_INTERFACE):
+            packets = packets._replace(out_interface=ANY)
+        is_reply, state = from_server != flow.opened_by_server, ESTABLISHED
+        if not (is_reply or flow.is_answered):
+            # Without the reply, connection tracking does not accept the end of the handshake.
+            state = INVALID if self._is_tcp and flow.first is self._first else NEW
+        branch = Branch(packets._replace(state=state), earlier.share, connection_mark=flow.mark, recent=earlier.recent,
+                        assumptions=earlier.assumptions, steps=(), request=flow.first, is_reply=is_reply,
+                        tcp_flags=self._is_tcp * (TCP_FLAGS["ACK"] | flags), observer=earlier.observer)
+        for end in _merged(self._path.follow(branch, self._request.is_local if from_server else self._from_node)):
+            for one in self._arriving(end, expected) if end.verdict == ACCEPT else [end]:
+                yield one, flow.after(one.branch, from_server)
+
+    def _arriving(self, end: End, expected: Packets) -> list[End]:
+        """Return a failure for packets that their receiver does not recognise, or that go elsewhere."""
+        packets = end.branch.packets
+        if not all(intersect(packets[one], expected[one])
+                   for one in (SOURCE, DESTINATION, SOURCE_PORT, DESTINATION_PORT)):
+            return [_lost(end.branch, LOST_REPLY, "they are not translated like their request")]
+        used, usual = only_interface(packets.out_interface), only_interface(expected.out_interface)
+        if not (self._rules.routing and used and usual) or used == usual:
+            return [end]
+        arriving, lost = assume(Question("the network", f"packets reach their receiver through {used}"))(end.branch)
+        return list(filter(None, [arriving and End(ACCEPT, arriving), lost and _lost(
+            lost, UNROUTABLE, f"their route uses {used}, but their receiver is behind {usual}")]))
+
+
+def _merged(ends: list[End]) -> list[End]:
+    """Merge passing packets that differ only in their mark, which the next packet does not inherit."""
+    passing: dict[object, Branch] = {}
+    for one in (end.branch for end in ends if end.verdict == ACCEPT):
+        key = state_of(one._replace(mark=0)), one.assumptions
+        passing[key] = one._replace(share=one.share + passing[key].share) if key in passing else one
+    return [end for end in ends if end.verdict != ACCEPT] + [End(ACCEPT, one) for one in passing.values()]
+
+
+def _lost(branch: Branch, effect: str, reason: str) -> End:
+    return End(DROP, dropped(branch, effect, reason).branch)
