@@ -165,6 +165,10 @@ class Node:
         """Return a TCP connection from the namespace."""
         return self._in_namespace(lambda: socket.create_connection((host, port), timeout=10))
 
+    def new_socket(self, family: int, kind: int) -> socket.socket:
+        """Return a socket of the namespace."""
+        return self._in_namespace(lambda: socket.socket(family, kind))
+
     def _in_namespace(self, create: Callable[[], socket.socket]) -> socket.socket:
         def run() -> socket.socket:
             enter_namespace(self.name)
