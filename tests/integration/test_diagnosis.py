@@ -199,7 +199,7 @@ def test_the_playbook_reports_a_cause_once_and_fails_unless_it_is_accepted(site)
     fleet.playbook("verify", nodenet_ignore=[{"code": "blocked", "subject": "*/far"}]).failed(
         "Broken: node[1-2].", "2 nodes: 2 broken", "Ignored findings: 1")
     assert [(one["subject"], one["nodes"]) for one in fleet.read(".nodenet/verify.json")["findings"]
-            if one["severity"] == "broken"] == [([WEB], ["node1", "node2"])]
+            if one["severity"] in ("broken", "warning")] == [([WEB], ["node1", "node2"])]
     assert "2 nodes: 2 broken" in fleet.playbook("verify", nodenet_fail_on="differs,failed").ok().stdout
     assert "2 nodes: 2 ok" in fleet.playbook("verify", nodenet_ignore=["blocked"]).ok().stdout
     fleet.playbook("verify", nodenet_ignore=["bloked"]).failed("ignore[0] (nodenet_ignore): there is no code 'bloked'")

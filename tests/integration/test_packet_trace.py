@@ -173,3 +173,9 @@ def test_a_set_with_exceptions(nft_node: Node) -> None:
         nft_node.iptables("-I", "FORWARD", "-m", "set", "--match-set", name, "src", "-j", "DROP")
         assert [end["works"] for end in trace(nft_node, source="10.9.1.1", destination="192.0.2.7")["ends"]] == [works]
         nft_node.iptables("-F", "FORWARD")
+
+
+def test_replies_meet_no_rules_for_the_ports_of_servers(nft_node: Node) -> None:
+    nft_node.iptables("-A", "INPUT", "-p", "tcp", "--dport", "22", "-j", "DROP")
+    assert summary(nft_node, source="node", destination="192.0.2.7") == [
+        "100 %: delivered to 192.0.2.7:80, source address kept"]

@@ -170,7 +170,7 @@ def test_snapshots_need_only_the_documented_permissions(cluster: Cluster) -> Non
         assert not result.get("failed"), result["msg"]
         # The server itself creates the Service kubernetes.
         assert result["services"] == _MANY + 1
-        assert result["counts"] == {"Node": _MANY, "Service": _MANY + 1, "EndpointSlice": 5,
+        assert result["counts"] == {"Node": _MANY, "Service": _MANY + 1, "EndpointSlice": 5, "ServiceCIDR": 1,
                                     **dict.fromkeys(_CALICO, 1)}
         assert result["calico"]
     assert "forbidden" not in output

@@ -23,14 +23,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
+    CLIENT_PORTS,
     address_number,
     network_ranges,
     protocol_number,
 )
 
 PODS, NODE_ITSELF, OUTSIDE, OTHER_NODES = "local pods", "the node", "outside", "other nodes"
-#: Linux takes the ports of clients from this range by default.
-_CLIENT_PORTS = (32768, 61000)
 _POD_LINKS = ("veth", "bridge", "netkit")
 _FAR_AWAY = {IPV4: "198.51.100.199", IPV6: "2001:db8:ffff::199"}
 #: A failure counts if it concerns all of so many pods. A rule about a single pod is probably intended.
@@ -45,7 +44,7 @@ class Client(NamedTuple):
 
     def packets(self, protocol: str, address: int, port: int) -> Packets:
         """Return the first packets of its connections to a destination."""
-        return Packets(self.address, single(address), single(protocol_number(protocol)), _CLIENT_PORTS, single(port),
+        return Packets(self.address, single(address), single(protocol_number(protocol)), CLIENT_PORTS, single(port),
                        in_interface=self.interface, state=NEW)
 
 

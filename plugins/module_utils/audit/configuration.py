@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds leftovers of kube-proxy's other modes, and options and services that contradict the cluster."""
+"""Finds rules of kube-proxy's other modes, and options and services that contradict the cluster."""
 
 from __future__ import annotations
 
@@ -15,17 +15,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
 
 
-def leftover_findings(view: NodeView, node: NodeState) -> Iterator[Finding]:
+def old_mode_findings(view: NodeView, node: NodeState) -> Iterator[Finding]:
     """Yield a finding for service rules of another mode. Packets still meet them, and nothing updates them."""
     models = view.rules.models
     if view.is_nftables:
         for name, table in view.rules.iptables.items():
             if any(chain.startswith("KUBE-SVC-") for chain in table.chains):
-                yield finding("leftover-mode", "", f"service rules of iptables mode are left over in table {name}")
+                yield finding("old-mode", "", f"service rules of iptables mode are left over in table {name}")
     elif TABLE in models and models[TABLE].base_chains and any(map(is_of_service, models[TABLE].chains)):
-        yield finding("leftover-mode", "", f"service rules of nftables mode are left over in table {TABLE}")
+        yield finding("old-mode", "", f"service rules of nftables mode are left over in table {TABLE}")
     if "kube-ipvs0" in node.interfaces():
-        yield finding("leftover-mode", "", "the interface kube-ipvs0 of IPVS mode is left over")
+        yield finding("old-mode", "", "the interface kube-ipvs0 of IPVS mode is left over")
 
 
 def option_findings(view: NodeView) -> Iterator[Finding]:

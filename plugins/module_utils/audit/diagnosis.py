@@ -10,7 +10,7 @@ from collections.abc import Collection, Iterator
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.all_rules import read_all_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.configuration import (
     endpoint_findings,
-    leftover_findings,
+    old_mode_findings,
     option_findings,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.delivery import delivery_findings
@@ -52,7 +52,7 @@ def diagnose(found: Detection, cluster: Cluster, context: RunContext, changing: 
 
 def _of_family(view: NodeView, node: NodeState, changing: Collection[str]) -> Iterator[Finding]:
     routing = view.rules.routing
-    yield from leftover_findings(view, node)
+    yield from old_mode_findings(view, node)
     yield from endpoint_findings(view, changing)
     if routing and not view.pod_routes:
         # Its CNI has not started, or the node is not meant to reach pods.

@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.view import (
     Delivery,
     NodeView,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange, place_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import UNROUTABLE
@@ -40,9 +41,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits i
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, number_range
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.causes import BLOCKED, UNTRACKED_CODE, cause_of
 
-#: Chains and tables of programs that enforce NetworkPolicies.
+#: Chains and tables of programs that enforce NetworkPolicies. Chains with _policy_ are those of firewalld.
 _POLICY_CHAIN = re.compile(r"cali-|KUBE-(?:POD-FW|NWPLCY|ROUTER)|WEAVE-NPC|CILIUM|AZURE-NPM|ANTREA-POL|MULTI-"
-                           r"|.*(?i:policy|netpol)")
+                           r"|(?!.*_policy_).*(?i:policy|netpol)")
 _POLICY_TABLE = re.compile(r"calico|kube-router|network-?polic")
 #: Each pod needs it, so no firewall is meant to block it.
 _API_SERVER = ("default", "kubernetes")
@@ -76,8 +77,9 @@ def judge(view: NodeView, delivery: Delivery, client: str, sent: Packets,
     branch, problem = failing[0]
     questions = [text.subject if isinstance(text, Question) else f"`{text}`" for text, _value in branch.assumptions]
     if problem.code == "diverted" and any(isinstance(text, Question) for text, _value in branch.assumptions):
-        return Problem("competing-nat", f"two sets of nat rules translate differently (DNAT). The result depends on "
-                                        f"{questions[0]}, which cannot be read")
+        for step in (one for one in branch.all_steps() if one.effect == DNAT):
+            return Problem("competing-nat", f"table {one_line(step.table)} translates services otherwise (DNAT), with "
+                           "the priority of kube-proxy's rules. The kernel does not tell which come first")
     if CODES[problem.code][0] != BROKEN or not (questions or view.rules.routing):
         return None
     return Problem("uncertain", f"depending on {' and '.join(questions[:2]) or 'port and interface'}, {problem.text}")

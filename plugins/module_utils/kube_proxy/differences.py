@@ -132,6 +132,9 @@ def _other_option(desired: Mapping[str, Any], current: Mapping[str, Any]) -> str
     """Return a sentence if the current rules are made with another option than the desired ones."""
     for name, value in desired.items():
         if _contradicts(value, current.get(name)):
+            if value is None:
+                return Notice("other-option",
+                              f"{name} is not set, but the rules on the node use {_text(current[name])}")
             return Notice("other-option",
                           f"{name}: {_text(value)} is set, but the rules on the node use {_text(current[name])}")
     return ""

@@ -18,7 +18,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings impor
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import local_sources
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import TCP_BE_LIBERAL
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, TCP_BE_LIBERAL
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import code_of
 from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import read_earlier_runs
 from ansible_collections.metal.nodenet.plugins.module_utils.node.modules import MODULES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
@@ -78,9 +79,11 @@ def concerns_services(diagnosis: Iterable[Finding]) -> bool:
     return any(one.subject and one.severity != NOTE for one in diagnosis)
 
 
-def public_result(module: str, result: Mapping[str, Any], diagnosis: Iterable[Finding] = ()) -> dict[str, Any]:
+def public_result(module: str, result: Mapping[str, Any], diagnosis: Sequence[Finding] = ()) -> dict[str, Any]:
     """Convert a result of ``Comparison.compare`` to one with findings that JSON can hold."""
-    public = with_findings(module, result, result["warnings"])
+    is_evaluated = module == KUBE_NAT_CHAINS.name and all(one.code != "not-diagnosed" for one in diagnosis)
+    public = with_findings(module, result, (one for one in result["warnings"]
+                                            if not is_evaluated or code_of(one) != "rule-in-front"))
     return {**public, "findings": [*public["findings"], *(one.to_json() for one in diagnosis)],
             "warnings": list(map(str, result["warnings"]))}
 

@@ -26,6 +26,6 @@ def test_each_option_has_the_variable_of_the_role(role):
 
 
 def test_each_finding_is_documented_with_its_severity():
-    rows = re.findall(r"^\| `([a-z-]+)` \| (error|drift|unknown|info|warning) \|",
+    rows = re.findall(r"^\| `([a-z-]+)` \| (error|broken|drift|unknown|info|note|warning) \|",
                       (TOP / "docs/findings.md").read_text(), re.MULTILINE)
     assert dict(rows) == {code: severity for code, (severity, _fix) in CODES.items()}

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice, short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import PlanError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
     AtomicGroups,
@@ -213,8 +213,8 @@ def _check_rules_in_front(chain: str, in_front: Sequence[str], desired: DesiredT
     dangerous = list(filter(takes_packets, rules))
     if dangerous:
         more = f" (and {len(dangerous) - 1} more)" if len(dangerous) > 1 else ""
-        warnings.append(f"{chain}: a foreign rule above our jumps can take traffic away from services: "
-                        f"{short_repr(dangerous[0])}{more}")
+        warnings.append(Notice("rule-in-front", f"{chain}: a foreign rule above our jumps can take traffic away from "
+                                                f"services: {short_repr(dangerous[0])}{more}"))
     elif rules:
         notes.append(f"{chain}: foreign rules above our jumps: {len(rules)}")
 

@@ -86,7 +86,9 @@ def write_snapshot(state_dir: StateDir, snapshot: Snapshot, path: tuple[str, str
         "tables": {backend: {name: {"chains": table.chains, "policies": table.policies}
                              for name, table in tables.items() if table.chains}
                    for backend, tables in content.tables.items()},
-        "sets": {name: {**one._asdict(), "members": sorted(one.members)} for name, one in content.sets.items()},
+        "sets": {name: {"type": one.type, "family": one.family, "maxelem": one.maxelem, "members": sorted(one.members),
+                        "references": one.references, "unreadable": one.unreadable}
+                 for name, one in content.sets.items()},
     } for family, content in snapshot.families.items()}
     applied = {module: LAST_APPLIED.stamp(one.to_json()) for module, one in snapshot.applied.items()}
     state_dir.write_json({"families": families, "applied": applied, "nftables": dict(snapshot.tables)}, *path)

@@ -126,18 +126,19 @@ def arrival_interface(rules: RuleSet, source: Ranges) -> Ranges:
 def _combine(request: End, ways: Sequence[tuple[End, ...]]) -> list[Exchange]:
     """Return one exchange if all ways of the later packets end equally; otherwise those that differ."""
     branch = request.branch
-    by_verdict = {way[-1].verdict: way for way in reversed(ways)}
+    by_verdict = {one[-1].verdict: one for one in reversed(ways)}
     if len(by_verdict) == 1:
         return [Exchange(request, ways[0])]
-    if all(way[-1].branch.assumptions == branch.assumptions and way[-1].branch.share < branch.share
-           for way in ways) and math.isclose(sum(way[-1].branch.share for way in ways), branch.share):
-        return [Exchange(End(ACCEPT, branch._replace(share=way[-1].branch.share)), way) for way in ways]
-    failing = by_verdict.get(UNKNOWN) or next(way for way in ways if way[-1].verdict != ACCEPT)
+    if all(one[-1].branch.assumptions == branch.assumptions and one[-1].branch.share < branch.share
+           for one in ways) and math.isclose(sum(one[-1].branch.share for one in ways), branch.share):
+        return [Exchange(End(ACCEPT, branch._replace(share=one[-1].branch.share)), one) for one in ways]
+    failing = by_verdict.get(UNKNOWN) or next(one for one in ways if one[-1].verdict != ACCEPT)
     if ACCEPT not in by_verdict:
         return [Exchange(request, failing)]
-    text = Question("later packets", f"they end at: {place_of(Exchange(request, failing).deciding_step)}")
-    return [Exchange(End(ACCEPT, branch._replace(assumptions=(*branch.assumptions, (text, way is failing)))), way)
-            for way in (by_verdict[ACCEPT], failing)]
+    text = Question("later packets",
+                    f"a later packet ends at {place_of(Exchange(request, failing).deciding_step)}")
+    return [Exchange(End(ACCEPT, branch._replace(assumptions=(*branch.assumptions, (text, one is failing)))), one)
+            for one in (by_verdict[ACCEPT], failing)]
 
 
 def place_of(step: Step) -> str:

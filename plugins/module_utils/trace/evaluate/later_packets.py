@@ -39,6 +39,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question, assume
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import CLIENT_PORTS
 
 
 class _Flow(NamedTuple):
@@ -68,6 +69,12 @@ class LaterPackets:
         #: The request as the server gets it, and as the client sends it.
         self._received = request.branch.packets
         self._sent = self._first.with_original_source().entered._replace(in_interface=self._received.in_interface)
+        if self._sent.source_port[0] == 0:
+            # Without a source port, replies would also meet each rule for the port of a server.
+            self._sent, self._received = map(_from_client_port, (self._sent, self._received))
+            first, original = self._first, self._first.original_source
+            self._first = first._replace(packets=_from_client_port(first.packets), original_source=original and (
+                original[0], original[1] and self._sent.source_port))
         self._is_tcp = self._sent.protocol == TCP
 
     def ways(self) -> Iterator[tuple[End, ...]]:
@@ -121,6 +128,10 @@ class LaterPackets:
         arriving, lost = assume(Question("the network", f"packets reach their receiver through {used}"))(end.branch)
         return list(filter(None, [arriving and End(ACCEPT, arriving), lost and _lost(
             lost, UNROUTABLE, f"their route uses {used}, but their receiver is behind {usual}")]))
+
+
+def _from_client_port(packets: Packets) -> Packets:
+    return packets._replace(source_port=intersect(packets.source_port, CLIENT_PORTS) or packets.source_port)
 
 
 def _merged(ends: list[End]) -> list[End]:

@@ -85,3 +85,5 @@ def address_and_port(text: str) -> tuple[Ranges, Ranges]:
 
 LOOPBACK = {IPV4: network_ranges("127.0.0.0/8"), IPV6: network_ranges("::1")}
 MULTICAST = {IPV4: network_ranges("224.0.0.0/4"), IPV6: network_ranges("ff00::/8")}
+#: Linux takes the ports of clients from this range by default.
+CLIENT_PORTS = (32768, 61000)
