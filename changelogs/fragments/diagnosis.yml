@@ -12,3 +12,5 @@ bugfixes:
   - >-
     packet_trace gives percentages only for random choices, no longer calls a packet delivered that is only sent on to a
     gateway, and handles interface names of 15 characters and ipsets with ``nomatch``, ``netmask`` or ``list:set``.
+  - Files in UTF-16 in a cluster directory are read. They were skipped, so a run removed the rules of their Services.
+  - Saved listings of nft can have handles, and spaces instead of tabs.

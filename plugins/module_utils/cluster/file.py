@@ -50,12 +50,19 @@ def read_file(path: str) -> bytes:
 
 
 def decompress(path: str, data: bytes) -> bytes:
-    """Return the content; decompressed if it is gzip.
+    """Return the content in UTF-8; decompressed if it is gzip.
 
     Raises :class:`ClusterFileError` if the file is damaged or empty, or has a table instead of objects.
     """
     if data.startswith(_GZIP_MAGIC):
         data = _gunzip(path, data)
+    encoding = json.detect_encoding(data)
+    if encoding != "utf-8":
+        try:
+            data = data.decode(encoding).encode()
+        except UnicodeError:
+            raise ClusterFileError(f"cluster: {path} is not valid text. It begins like {encoding}, but is damaged or "
+                                   "cut off. Export it again") from None
     if _is_blank(data):
         raise ClusterFileError(f"cluster: {path} is empty. The command that wrote it has probably failed")
     if _is_table(data):
