@@ -85,6 +85,18 @@ def test_an_expected_plan(nft_node: Node) -> None:
     assert apply(nft_node, **CLUSTER, expect_plan=plan)["changed"]
 
 
+def test_packets_do_not_change_the_hash_of_a_plan(nft_node: Node) -> None:
+    apply(nft_node, **{**CLUSTER, "services": [service(sessionAffinity="ClientIP")]})
+    clients = tables(nft_node).partition("set affinity-")[2].split()[0]
+    hashes = set()
+    for count in (1, 2):
+        nft_node.exec("nft", "-f", "-", text=f"""flush chain ip kube-proxy services
+            add rule ip kube-proxy services counter packets {count} bytes 60 drop
+            add element ip kube-proxy affinity-{clients} {{ 10.0.0.{count} }}\n""")
+        hashes.add(nft_node.module(check=True, **CLUSTER)["plan_sha256"])
+    assert len(hashes) == 1
+
+
 def test_rendered_and_gathered_texts_are_equal(nft_node: Node) -> None:
     rendered = nft_node.module(state="rendered", **CLUSTER)["rendered"]
     assert tables(nft_node) == ""

@@ -25,6 +25,11 @@ def without_comment(text: str) -> str:
     return _COMMENT.sub("", text)
 
 
+def with_zero_counters(text: str) -> str:
+    """Return rules or elements as they were before their first packet."""
+    return _COUNTED.sub("counter packets 0 bytes 0", text)
+
+
 def same_rules(one: Sequence[str], other: Sequence[str]) -> bool:
     """Return whether two chains have the same rules, whatever version of nft has printed them."""
     if len(one) != len(other):

@@ -13,6 +13,7 @@ from typing import NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import element_text
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, NftChain, NftSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import with_zero_counters
 
 #: Returns what the name of a chain or the text of an element belongs to, such as a service; empty if unknown.
 OwnerOf = Callable[[str], str]
@@ -124,14 +125,16 @@ def _count(total: dict[str, int], before: set[str], after: set[str]) -> None:
 def hash_tables(plans: Iterable[tuple[str, TablePlan]]) -> str:
     """Return a hash of all changes including the state before them, or ``""`` if nothing changes.
 
-    ``plans``: each with its address family.
+    ``plans``: each with its address family. Counters and the clients in dynamic sets do not count.
     """
     changes = [[family, plan.before is None, plan.after is None,
-                [[one.name, *map(_set_parts, (one.before, one.after)), sorted(one.removed.items()),
+                [[one.name, *map(_set_parts, (one.before, one.after)),
+                  [] if one.before and one.before.is_dynamic else sorted(one.removed.items()),
                   sorted(one.added.items())] for one in sorted(plan.sets)],
                 [[one.name, one.before, one.after] for one in sorted(plan.chains)], *_flags(plan)]
                for family, plan in plans if plan]
-    return hashlib.sha256(json.dumps(changes).encode("utf-8", "surrogateescape")).hexdigest() if changes else ""
+    text = with_zero_counters(json.dumps(changes))
+    return hashlib.sha256(text.encode("utf-8", "surrogateescape")).hexdigest() if changes else ""
 
 
 def _set_parts(one: NftSet | None) -> list[str] | None:
