@@ -16,7 +16,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
     FAMILIES,
-    IPV4,
     CurrentSet,
     Table,
     Tables,
@@ -64,13 +63,13 @@ def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
 
 
 def find_all_tools(node: NodeState) -> dict[str, IptablesTools]:
-    """Return the iptables tools by family. A node may lack those for IPv6."""
+    """Return the iptables tools by family. A node may lack those for IPv6, and in nftables mode all of them."""
     tools = {}
     for family in FAMILIES:
         try:
             tools[family] = node.tools(family)
         except BackendError as error:
-            if family == IPV4 or not error.missing:
+            if not error.missing:
                 raise
     return tools
 

@@ -23,7 +23,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState, DesiredTable, Tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
+    IPV4,
+    DesiredState,
+    DesiredTable,
+    Tables,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs, set_diffs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import SetChange, undo_sets
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan
@@ -100,6 +105,9 @@ def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState, re
     lost all rules. Then also restore what another module owns, if nothing of it exists. Raises ``NetfilterError``.
     """
     tools = find_all_tools(node)
+    if IPV4 in snapshot.families and snapshot.families[IPV4].tables:
+        # This fails if the node has lost its iptables since the snapshot.
+        tools[IPV4] = node.tools(IPV4)
     families = dict.fromkeys((*snapshot.families, *node.families(include_disabled=True)))
     steps: list[Step] = [step for family in families if family in tools for step in _plan_family(
         node, tools[family], snapshot.families.get(family, FamilySnapshot({}, {})), modules, rebooted)]
