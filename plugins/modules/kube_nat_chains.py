@@ -183,6 +183,12 @@ options:
       - Delete the UDP flows in RV(stale_flows) after the update.
     type: bool
     default: true
+  review:
+    description:
+      - In check mode on a node, also describe the changes apart from endpoints. The playbooks set this option for
+        C(nodenet_current_endpoints). The form of that description is internal.
+    type: bool
+    default: false
   allow_empty:
     description:
       - Accept input without any Service. By default, the module fails in this case, because the cause is usually a

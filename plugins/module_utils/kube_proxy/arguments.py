@@ -39,5 +39,6 @@ def proxy_arguments() -> dict[str, dict[str, Any]]:
         "provide_mark_drop": {"type": "bool", "default": False},
         "allowed_external_ips": {"type": "list", "elements": "str"},
         "conntrack_cleanup": {"type": "bool", "default": True},
+        "review": {"type": "bool", "default": False},
         "allow_empty": {"type": "bool", "default": False},
     }

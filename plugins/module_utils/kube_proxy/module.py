@@ -29,19 +29,21 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES, PRIMARY, ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.review import review_of, with_placeholders
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.rules import rules_provider
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.tables import table_provider
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of, parse_address
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, ModuleDefinition
 
 TCP_BE_LIBERAL = "net/netfilter/nf_conntrack_tcp_be_liberal"
 _LOOPBACK = ("127.0.0.1", "::1")
@@ -85,17 +87,23 @@ def provider_for(params: dict[str, Any], cluster: Cluster | None, warnings: list
     if cluster is not None:
         warnings += cluster.warnings
         options = options_for(params, cluster, context)
-    if params["mode"] == NFTABLES:
+    removes_both = (params["state"], params["mode"]) == ("absent", AUTO)
+    if params["mode"] == NFTABLES or (removes_both and _has_only_nft(context)):
         beside_proxy = _runs_beside_proxy(params, context.node)
         tables = table_provider(params, cluster, options, memo, warnings, node, addresses, beside_proxy)
         if params["state"] == "present" and not beside_proxy:
             tables = tables._replace(replaces=rules_provider(params, None, None, memo, warnings, node, addresses))
         return tables
     rules = rules_provider(params, cluster, options, memo, warnings, node, addresses)
-    replaces_tables = params["state"] == "present" or (params["state"], params["mode"]) == ("absent", AUTO)
+    replaces_tables = params["state"] == "present" or removes_both
     if replaces_tables and TABLE in node.table_names() and not _runs_beside_proxy(params, context.node):
         rules = rules._replace(replaces=table_provider(params, None, None, memo, warnings, node, addresses))
     return rules
+
+
+def _has_only_nft(context: RunContext) -> bool:
+    """Return whether the node has nft, and neither iptables nor its rules."""
+    return not find_tool("iptables-save") and bool(find_tool("nft")) and not context.rules_to_remove()
 
 
 def health_check_addresses(params: dict[str, Any], cluster: Cluster, context: RunContext) -> list[str]:
@@ -110,6 +118,16 @@ def facts(params: dict[str, Any], node: NodeState) -> object:
     replaces_tables = params["mode"] != NFTABLES and TABLE in node.table_names()
     return [_node_addresses(params["node_addresses"], node), _tcp_be_liberal(params["tcp_be_liberal"], node),
             node.hostname(), other_proxies(node), replaces_tables]
+
+
+def review(found: Detection, context: RunContext, plans: Sequence[DataplanePlan]) -> dict[str, Any]:
+    """Return the result ``review``, with the values of the Node object that the rules depend on."""
+    params, cluster, node = found.params, None, {}
+    if params["state"] == "present":
+        cluster = with_placeholders(cluster_for(params, found.objects, []), node_name_of(params["node_name"]))
+        options = options_for(params, cluster, context)
+        node = {"name": options.node_name, "zone": options.zone, "addresses": dict(options.node_ips)}
+    return {**review_of(provider_for(params, cluster, [], context), context, plans), "node": node}
 
 
 # --- parameters ---
@@ -223,4 +241,4 @@ def _mask(text: str) -> int:
 
 
 KUBE_NAT_CHAINS = ModuleDefinition("kube_nat_chains", TABLES, build, partial(absent_state, shared_with_kubelet=True),
-                                   detect, facts)
+                                   detect, facts, review)

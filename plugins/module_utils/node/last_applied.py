@@ -28,7 +28,7 @@ Params = dict[str, Any]
 
 #: Parameters that concern a single run are not stored. These are their values when the node agent repeats a run.
 _SINGLE_RUN: Params = {"remember": False, "guard": None, "expect_plan": None, "diff_limit": 1, "state_dir": "",
-                       "remote_src": True, "cluster_sha256": None, "saves": None, "refuse": []}
+                       "remote_src": True, "cluster_sha256": None, "saves": None, "refuse": [], "review": False}
 _GZIP_MAGIC = b"\x1f\x8b"
 
 

@@ -84,6 +84,8 @@ def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, contex
         cache.write(done)
     if not options.check_mode:
         record_run(module.name, found)
+    elif module.review and found.params["review"]:
+        done.result["review"] = module.review(found, context, done.plans)
     if not options.remember:
         return done.result
     remembered = _store(state_dir, configuration, options, done, before_write)

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
 
 
 class EarlierRuns(NamedTuple):
@@ -57,3 +57,5 @@ class ModuleDefinition(NamedTuple):
     detect: Callable[[dict[str, Any], RunContext, EarlierRuns, Sequence[Any] | None], Detection]
     #: Return what the result depends on besides the parameters and the rules. None if results are not cached.
     facts: Callable[[dict[str, Any], NodeState], object] | None = None
+    #: Return the changes of a run's plans apart from endpoints. None if the module's rules have no endpoints.
+    review: Callable[[Detection, RunContext, Sequence[DataplanePlan]], dict[str, Any]] | None = None

@@ -37,7 +37,7 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
     "kube_proxy": (
         ("readiness",),
         ("module",),
-        ("arguments", "rules", "tables"),
+        ("arguments", "rules", "tables", "review"),
         ("differences",),
         ("detect", "older_state"),
         ("iptables", "nftables", "other_proxies"),

@@ -58,6 +58,8 @@ class NftablesPlan:
         self._states = states
         with self._timer.phase("plan"):
             self._plans = [(one.tool, one.tool.plan(one.current, one.desired)) for one in states]
+        #: The plan for each family.
+        self.tables = {tool.family: plan for tool, plan in self._plans}
 
     def __bool__(self) -> bool:
         return any(plan for _tool, plan in self._plans)
@@ -81,7 +83,7 @@ class NftablesPlan:
         """Return the changes by name, as in the module's result."""
         kinds = summarize_kinds((change.owner, change.removed, change.added) for _tool, plan in self._plans
                                 for change in owned_changes(plan, self._dataplane.owner_of))
-        return self._dataplane.explain(kinds, {tool.family: plan for tool, plan in self._plans})
+        return self._dataplane.explain(kinds, self.tables)
 
     def service_of(self, rule: str) -> str:
         """Return the service that a rule names; empty if it names none."""
