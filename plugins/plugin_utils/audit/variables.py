@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments impor
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
 
 KUBE_PROXY = "kube_nat_chains"
-#: Options that the role ``node`` passes to all modules. Only an extra variable of the inner role overrides them.
+#: Options that the role ``node`` passes to all modules. A variable of the inner role overrides them.
 _SHARED = {"node_name": "node_name", "node_labels": "node_labels", "node_addresses": "node_addresses", **{
     name: f"node_{name}" for name in ("cluster", "state", "state_dir", "families", "backend", "lock_timeout",
                                       "takeover", "verify", "diff_limit")}}
@@ -25,7 +25,7 @@ _CALICO = (*_SHARED, "calico_version", "rule_hashes", "insert_mode", "dataplane"
 _NOT_EMPTY = ("cluster", "families", "node_name", "node_labels", "node_addresses", "allowed_external_ips", "saves",
               "addresses")
 #: Options that only concern runs that write.
-_IGNORED = ("remember", "guard", "expect_plan", "refuse", "cluster_sha256")
+_IGNORED = ("remember", "guard", "expect_plan", "refuse", "cluster_sha256", "review")
 
 
 class RoleVariables(NamedTuple):
@@ -38,7 +38,7 @@ class RoleVariables(NamedTuple):
 
     def modules(self, has_calico: bool) -> list[str]:
         """Return the modules that are switched on."""
-        calico = [name for name in MODULE_ORDER if name != KUBE_PROXY and self._is_on(_prefix(name), True)]
+        calico = [name for name in MODULE_ORDER if name != KUBE_PROXY and self._is_on(prefix_of(name), True)]
         return [KUBE_PROXY] * self._is_on("node_kube_nat", True) + calico * self._is_on("node_calico_nat", has_calico)
 
     def names(self, module: str) -> dict[str, str]:
@@ -56,11 +56,15 @@ class RoleVariables(NamedTuple):
                 if value is not None and (value or option not in _NOT_EMPTY)}
 
     def _name(self, module: str, option: str) -> str:
-        name = f"{_prefix(module)}_{option}"
+        name = f"{prefix_of(module)}_{option}"
         has_own = option == "dataplane" and module in ("calico_masq", "floating_ip") and self.value(name) is not None
         if module != KUBE_PROXY and option in _CALICO and not has_own:
             name = f"calico_nat_{option}"
-        return name if name in self.extra else _SHARED.get(option, name)
+        if option not in _SHARED:
+            return name
+        # All modules share the state directory with the node agent; see change/imposed.py.
+        is_set = name in self.extra if option == "state_dir" else self.value(name) is not None
+        return name if is_set else _SHARED[option]
 
     def _is_on(self, name: str, default: bool) -> bool:
         value = self.value(name)
@@ -70,5 +74,6 @@ class RoleVariables(NamedTuple):
             raise ValueError(f"{name}: {short_repr(value)} is neither true nor false") from None
 
 
-def _prefix(module: str) -> str:
+def prefix_of(module: str) -> str:
+    """Return what the variables of a module begin with."""
     return "kube_nat" if module == KUBE_PROXY else f"calico_nat_{module.removeprefix('calico_')}"

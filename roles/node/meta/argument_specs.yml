@@ -113,7 +113,7 @@ argument_specs:
         description:
           - Effects on new connections that a run must not have, such as C([dropped, rejected]). If the plan of a module
             has one of them, it fails before it writes. The documentation of M(metal.nodenet.kube_nat_chains) lists all
-            effects. The playbooks use C(nodenet_refuse) instead.
+            effects. The playbook apply adds those in C(nodenet_refuse).
         type: list
         elements: str
         default: []

@@ -2,9 +2,10 @@
 # Removes units and files without looking at node_persistence and node_prerequisites: these variables may have had other
 # values when the role was applied.
 - name: Stop healing, which would restore the removed rules
-  ansible.builtin.include_role:
+  ansible.builtin.import_role:
     name: metal.nodenet.persistence
     tasks_from: healer
+    public: false
   vars:
     persistence_healer: stopped
 
@@ -13,9 +14,11 @@
     - name: Remove rules and sets
       ansible.builtin.include_tasks: modules.yml
       vars:
-        node_state: absent
+        kube_nat_state: absent
+        calico_nat_state: absent
         # The next step removes all saved data.
-        node_remember: false
+        kube_nat_remember: false
+        calico_nat_remember: false
   rescue:
     - name: Start healing again, because the rules are still in use
       ansible.builtin.include_role:

@@ -1,6 +1,6 @@
 ---
 - name: Gather facts
-  ansible.builtin.include_tasks: gather_facts.yml
+  ansible.builtin.import_tasks: gather_facts.yml
 
 - name: Check which programs that restore rules are installed
   ansible.builtin.stat:

@@ -1,6 +1,6 @@
 ---
 - name: Gather facts
-  ansible.builtin.include_tasks: gather_facts.yml
+  ansible.builtin.import_tasks: gather_facts.yml
 
 - name: Show the commands to run without systemd
   ansible.builtin.debug:
@@ -15,20 +15,13 @@
     - persistence_state == 'present'
     - not persistence_by_systemd
 
-- name: Install the units
-  ansible.builtin.include_tasks: install_units.yml
-  when:
-    - persistence_state == 'present'
-    - persistence_by_systemd
-
-- name: Remove the units
-  ansible.builtin.include_tasks: remove_units.yml
+- name: Install or remove the units
+  ansible.builtin.include_tasks:
+    file: "{{ 'install' if persistence_state == 'present' else 'remove' }}_units.yml"
   vars:
     persistence_removed_units:
       - nodenet-follow.service
       - nodenet-heal.timer
       - nodenet-heal.service
       - nodenet-restore.service
-  when:
-    - persistence_state == 'absent'
-    - persistence_by_systemd
+  when: persistence_by_systemd

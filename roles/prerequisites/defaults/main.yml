@@ -11,3 +11,5 @@ prerequisites_nodeport_addresses: []
 prerequisites_localhost_nodeports: true
 prerequisites_sysctl_file: /etc/sysctl.d/90-nodenet.conf
 prerequisites_modules_file: /etc/modules-load.d/nodenet.conf
+prerequisites_iptables: true
+prerequisites_nftables: false

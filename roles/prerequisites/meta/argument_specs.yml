@@ -21,6 +21,17 @@ argument_specs:
         type: list
         elements: str
         default: []
+      prerequisites_iptables:
+        description:
+          - Install iptables and ipset. The role C(node) leaves them out if C(kube_nat_mode) is V(nftables) and it
+            manages no rules of Calico.
+        type: bool
+        default: true
+      prerequisites_nftables:
+        description:
+          - Install nft. The role C(node) does so if C(kube_nat_mode) is V(nftables).
+        type: bool
+        default: false
       prerequisites_br_netfilter:
         description:
           - Load the kernel module C(br_netfilter) now and at boot, if the kernel has it as a module. With this module,

@@ -4,6 +4,7 @@
 prerequisites_family_packages:
   iptables-save: iptables-nft
   ipset: ipset
+  nft: nftables
   modprobe: kmod
   sysctl: procps-ng
   xt_comment.ko: "kernel-modules-extra-{{ ansible_facts.kernel }}"

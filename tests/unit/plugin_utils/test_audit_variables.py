@@ -16,13 +16,24 @@ from support.fleet import TOP
 
 @pytest.mark.parametrize("role", ["kube_nat", "calico_nat"])
 def test_each_option_has_the_variable_of_the_role(role):
-    (outer,) = yaml.safe_load((TOP / f"roles/node/tasks/{role}.yml").read_text())
+    outer = yaml.safe_load((TOP / f"roles/{role}/defaults/node.yml").read_text())
     for task in yaml.safe_load((TOP / f"roles/{role}/tasks/main.yml").read_text()):
         action = next(key for key in task if key.startswith("metal.nodenet."))
-        names = RoleVariables(lambda _name: True, ()).names(action.rpartition(".")[2])
+        names = RoleVariables(lambda name: None if name in outer else True, ()).names(action.rpartition(".")[2])
         assert task[action].keys() - names.keys() == {"remember", "guard", "expect_plan", "refuse"}
         for option, name in names.items():
-            assert name in re.findall(r"\w+", outer["vars"].get(f"{role}_{option}", task[action][option]))
+            assert name in re.findall(r"\w+", f"{outer.get(f'{role}_{option}')} {task[action][option]}")
+
+
+def test_the_more_specific_variable_wins():
+    roles = RoleVariables({"node_backend": "nft", "kube_nat_backend": "legacy"}.get, ())
+    assert [roles.options(name)["backend"] for name in ("kube_nat_chains", "calico_masq")] == ["legacy", "nft"]
+
+
+@pytest.mark.parametrize("role", ["kube_nat", "calico_nat", "prerequisites"])
+def test_the_role_node_keeps_the_defaults_that_it_does_not_derive(role):
+    main, node = (yaml.safe_load((TOP / f"roles/{role}/defaults/{name}.yml").read_text()) for name in ("main", "node"))
+    assert node == main | {name: value for name, value in node.items() if "{{" in str(value)}
 
 
 def test_each_finding_is_documented_with_its_severity():

@@ -1,0 +1,31 @@
+---
+prerequisites_sysctls:
+  - name: net.ipv4.ip_forward
+    enabled: "{{ prerequisites_ip_forward | bool }}"
+    reason: the node does not forward IPv4 packets between pods and other networks
+    option: prerequisites_ip_forward
+  - name: net.ipv6.conf.all.forwarding
+    enabled: "{{ prerequisites_ipv6_forwarding | bool }}"
+    reason: the node does not forward IPv6 packets between pods and other networks
+    option: prerequisites_ipv6_forwarding
+  - name: net.bridge.bridge-nf-call-iptables
+    enabled: "{{ prerequisites_bridge_nf_call | bool }}"
+    reason: pods on the same bridge cannot reach each other through an IPv4 service
+    option: prerequisites_bridge_nf_call
+  - name: net.bridge.bridge-nf-call-ip6tables
+    enabled: "{{ prerequisites_bridge_nf_call | bool }}"
+    reason: pods on the same bridge cannot reach each other through an IPv6 service
+    option: prerequisites_bridge_nf_call
+  - name: net.ipv4.conf.all.route_localnet
+    enabled: >-
+      {{ prerequisites_route_localnet == 'always' or (prerequisites_route_localnet == 'auto' and
+         prerequisites_layout | metal.nodenet.route_localnet(prerequisites_nodeport_addresses,
+                                                             prerequisites_localhost_nodeports | bool)) }}
+    reason: node ports do not accept connections to loopback addresses
+    option: prerequisites_route_localnet
+prerequisites_enabled_sysctls: "{{ prerequisites_sysctls | selectattr('enabled') }}"
+# What files/inspect.sh has found.
+prerequisites_node: "{{ prerequisites_inspection.stdout | from_yaml }}"
+prerequisites_commands: >-
+  modprobe sysctl {{ 'ipset iptables-save' if prerequisites_iptables | bool else '' }}
+  {{ 'nft' if prerequisites_nftables | bool else '' }}
