@@ -204,7 +204,7 @@
 - what: A failed probe does not roll the node back
   scenario: commit_confirm
   file: playbooks/tasks/apply_node.yml
-  old: "when: fleet_armed_run == fleet_run_id"
+  old: "when: fleet_is_armed and not fleet_is_confirmed"
   new: "when: false"
 - what: The timer of a guard expires too late
   scenario: commit_confirm
@@ -223,7 +223,7 @@
   new: "if False:"
 - what: The role node does not save the configuration of services
   scenario: node
-  file: roles/node/tasks/kube_nat.yml
+  file: roles/kube_nat/defaults/node.yml
   old: 'kube_nat_remember: "{{ node_remember }}"'
   new: "kube_nat_remember: false"
 - what: A rollback does not restore the rules

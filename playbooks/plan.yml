@@ -15,6 +15,8 @@
 #                                     context
 #   nodenet_cluster_objects           use this list of objects instead. Without these three variables, the source is
 #                                     that of the inventory plugin metal.nodenet.cluster
+#   nodenet_current_endpoints         show moved endpoints apart from the change, and let apply.yml use the endpoints
+#                                     of its own time (default false)
 #   nodenet_select                    JMESPath expressions by kind that select objects
 #   nodenet_allow_empty               accept a cluster without services (default false)
 #   nodenet_max_service_loss_percent  maximum share of services that may have disappeared since the last run (default
@@ -42,7 +44,9 @@
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
-    fleet_remember: "{{ fleet_persistence }}"
+    fleet_options:
+      show_effects: true
+      review: "{{ fleet_current_endpoints }}"
     fleet_dest: "{{ fleet_dir }}"
   tasks:
     - name: Run the modules in check mode

@@ -10,6 +10,10 @@
   gather_facts: false
   become: true
   tasks:
+    - name: Warn about misspelled variables
+      metal.nodenet.change_step:
+        step: check_variables
+
     - name: Install packages, load the kernel module and set sysctls
       ansible.builtin.include_role:
         name: metal.nodenet.node

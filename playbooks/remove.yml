@@ -1,6 +1,7 @@
 ---
 # Removes everything that the collection created on the nodes: rules, sets, systemd units, the node agent and its saved
 # data. Packages, the current values of sysctls, and rules of other programs do not change. Stops at the first failure.
+# Ends with a table of what happened on each node.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.remove
 #
@@ -13,14 +14,16 @@
   any_errors_fatal: true
   serial: "{{ nodenet_serial | default([1, '20%', '100%']) }}"
   tasks:
-    - name: Show the nodes of this batch
-      ansible.builtin.debug:
-        msg: >-
-          {{ ansible_play_batch | metal.nodenet.compact_hosts }}: {{ ansible_play_batch | length }} of
-          {{ ansible_play_hosts_all | length }} nodes
+    - name: Start the batch
+      metal.nodenet.change_step:
+        step: start
       run_once: true
 
     - name: Remove everything
-      ansible.builtin.include_role:
+      ansible.builtin.import_role:
         name: metal.nodenet.node
         tasks_from: remove
+
+    - name: Record the outcome
+      metal.nodenet.change_step:
+        step: removed

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Prints the table of ``plan_report`` at the end of the output.
+"""Prints the table of ``plan_report``, or that of a change, at the end of the output.
 
 Ansible's recap has one line for each host, and would push the table off the screen. Ansible loads this plugin for the
 playbooks in the directory above.
@@ -12,13 +12,19 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.plugins.callback import CallbackBase
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.outcomes import (
+    FAILED,
+    UNREACHABLE,
+    Outcome,
+    Outcomes,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report import output
 
 DOCUMENTATION = r"""
 name: nodenet_report
 type: aggregate
 short_description: Print the table of plan_report at the end of the output
-description: Prints the table of M(metal.nodenet.plan_report) after the recap.
+description: Prints the table of M(metal.nodenet.plan_report), or what happened on each node, after the recap.
 """
 
 
@@ -32,13 +38,46 @@ class CallbackModule(CallbackBase):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._report = ""
+        self._outcomes: Outcomes | None = None
         output.printed_at_end = True
 
     def v2_runner_on_ok(self, result: Any) -> None:
-        """Keep the report of this task."""
-        self._report = result._result.get(output.REPORT, self._report)
+        """Keep the report of this task, or record what it has changed."""
+        if output.REPORT in result._result:
+            self._report = result._result[output.REPORT]
+        elif _is_step(result) and result._result.get("hosts"):
+            self._report, self._outcomes = "", Outcomes(result._result["hosts"], bool(result._task.check_mode))
+        else:
+            self._record(result)
+
+    def v2_runner_on_failed(self, result: Any, ignore_errors: bool = False) -> None:
+        """Record why a task has failed."""
+        if not ignore_errors:
+            self._record(result, FAILED)
+
+    def v2_runner_on_unreachable(self, result: Any) -> None:
+        """Record that a host is lost."""
+        self._record(result, UNREACHABLE)
 
     def v2_playbook_on_stats(self, _stats: Any) -> None:
-        """Print the report below the recap."""
+        """Print the tables below the recap."""
+        if self._outcomes:
+            self._display.display(self._outcomes.format(self._display.columns))
         if self._report:
             self._display.display(self._report)
+        self._report, self._outcomes = "", None
+
+    def _record(self, result: Any, failure: str = "") -> None:
+        if self._outcomes is None:
+            return
+        host, content = result._host.get_name(), result._result
+        if _is_step(result) and "outcome" in content:
+            self._outcomes.host_ended(host, Outcome(*content["outcome"]))
+        elif not result._task.run_once or failure == UNREACHABLE:
+            self._outcomes.task_ended(host, content, failure)
+        elif failure:
+            self._outcomes.run_stopped(content)
+
+
+def _is_step(result: Any) -> bool:
+    return bool(result._task.action == "metal.nodenet.change_step")

@@ -8,9 +8,6 @@
         name: metal.nodenet.node
         tasks_from: modules
         rolespec_validate: false
-      vars:
-        node_remember: "{{ fleet_remember }}"
-        node_expect_plans: "{{ fleet_expected_plans | default({}) }}"
       check_mode: true
       diff: false
   rescue:

@@ -4,34 +4,11 @@
 - name: Stop if the inventory is empty
   ansible.builtin.import_tasks: check_inventory.yml
 
-- name: Read the cluster's objects
-  metal.nodenet.cluster_snapshot:
-    file: "{{ fleet_source.file | default(omit) }}"
-    objects: "{{ fleet_source.objects | default(omit) }}"
-    api: "{{ fleet_source.api | default(omit) }}"
-    select: "{{ fleet_source.select | default(omit) }}"
-    record_changes: "{{ fleet_record_changes | default(false) }}"
-    dest: "{{ fleet_dir }}/snapshots"
-    allow_empty: "{{ nodenet_allow_empty | default(omit) }}"
-    max_service_loss_percent: "{{ nodenet_max_service_loss_percent | default(omit) }}"
-    service_cidrs: "{{ nodenet_service_cidrs | default(omit) }}"
-    node_networks: "{{ nodenet_node_networks | default(omit) }}"
-    overlaps: "{{ nodenet_overlaps | default(omit) }}"
-  run_once: true
-  delegate_to: localhost
-  become: false
-  register: fleet_snapshot
-  when: fleet_has_source
+- name: Save a snapshot
+  ansible.builtin.import_tasks: snapshot.yml
 
 - name: Show the snapshot
   ansible.builtin.debug:
     msg: "{{ fleet_snapshot.services }} services, sha256 {{ fleet_snapshot.sha256 }}: {{ fleet_snapshot.path }}"
-  run_once: true
-  when: fleet_has_source
-
-# With run_once, this sets the variable of all nodes.
-- name: Use the snapshot as the input of all nodes
-  ansible.builtin.set_fact:
-    node_cluster: "{{ fleet_snapshot.path }}"
   run_once: true
   when: fleet_has_source

@@ -17,16 +17,15 @@ fleet_source_variables:
 fleet_has_source: "{{ fleet_source | length > 0 }}"
 # plan.yml and verify.yml set fleet_ignore_plan, because nodenet_plan may be set in the inventory.
 fleet_by_plan: "{{ not fleet_ignore_plan | default(false) and nodenet_plan | default('') | length > 0 }}"
-# Plans and audits show all effects.
-node_refuse: "{{ [] if fleet_ignore_plan | default(false) else nodenet_refuse | default([]) }}"
+fleet_current_endpoints: "{{ nodenet_current_endpoints | default(false) | bool }}"
+# What apply.yml adds to the options of the modules while it determines the changes.
+fleet_check_options:
+  refuse: "{{ nodenet_refuse | default([]) }}"
+  review: "{{ fleet_by_plan and fleet_current_endpoints }}"
 fleet_commit_confirm: "{{ nodenet_commit_confirm | default(true) | bool }}"
 # The modules save their results and errors for the report, below Ansible's temporary directory.
 nodenet_results_dir: "{{ '' if fleet_applying | default(false) else 'nodenet-results' }}"
 nodenet_results_only: true
-# The results of all modules on this host. Modules that did not run have an empty or skipped result.
-fleet_module_results: >-
-  {{ [kube_nat_result | default({}), calico_nat_masq_result | default({}), calico_nat_floating_ip_result | default({}),
-      calico_nat_service_loop_block_result | default({}), calico_nat_host_ips_result | default({})] }}
-fleet_unreachable: >-
-  {{ fleet_module_results | selectattr('unreachable', 'defined') | selectattr('unreachable') | length > 0 }}
-fleet_changes: "{{ fleet_module_results | selectattr('changed', 'defined') | selectattr('changed') | length > 0 }}"
+fleet_run_id: "{{ fleet_run.run_id }}"
+fleet_is_armed: "{{ fleet_guard.guard.run_id | default('') == fleet_run_id }}"
+fleet_is_confirmed: "{{ fleet_confirmation.guard.run_id | default('') == fleet_run_id }}"

@@ -40,6 +40,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot imp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 
 _SOURCES = ("file", "objects", "api")
 
@@ -56,6 +57,7 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Create a snapshot and return the module's result."""
         super().run(tmp, task_vars)
+        warn_about_unknown(task_vars or {})
         _result, arguments = self.validate_argument_spec(
             argument_spec=documented_arguments(DOCUMENTATION), mutually_exclusive=[_SOURCES],
             required_one_of=[_SOURCES])

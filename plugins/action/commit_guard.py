@@ -12,8 +12,10 @@ from typing import Any
 
 from ansible.plugins.action import ActionBase
 from ansible.plugins.connection import ConnectionBase
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module, send_agent
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables, rewrite_messages
+from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):
@@ -24,7 +26,11 @@ class ActionModule(ActionBase):
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
-        super().run(tmp, task_vars)
+        warn_about_unknown(task_vars or {})
+        return failing_if_lost(lambda: self._run_module(task_vars), task_vars or {})
+
+    def _run_module(self, task_vars: dict[str, Any] | None) -> dict[str, Any]:
+        super().run(None, task_vars)
         arguments = dict(self._task.args)
         state = arguments.get("state") or "present"  # the default of node_agent; commit_guard has none
         try:

@@ -16,6 +16,9 @@ from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, CACHE_SUFFIX
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.imposed import imposed_options
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import with_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
@@ -23,6 +26,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import ex
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables, rewrite_messages
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 
 display = Display()
 
@@ -36,9 +40,10 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         variables = task_vars or {}
+        warn_about_unknown(variables)
         recorder = self._recorder(variables)
         if recorder is None:
-            return _with_traffic_in_diff(self._run_module(variables))
+            return _with_traffic_in_diff(failing_if_lost(lambda: self._run_module(variables), variables))
         if not boolean(self._variable(variables, "nodenet_results_only"), strict=False):
             result = self._run_module(variables)
             recorder.write(result)
@@ -59,7 +64,12 @@ class ActionModule(ActionBase):
 
     def _run_module(self, variables: dict[str, Any]) -> dict[str, Any]:
         arguments = dict(self._task.args)
-        name_variables = naming_variables(self._task, variables)
+        module, wanted = self._task.action.rpartition(".")[2], self._variable(variables, "fleet_options") or {}
+        name_variables = naming_variables(
+            self._task, variables, {"refuse": "nodenet_refuse"} if wanted and not arguments.get("refuse") else None)
+        arguments.update(imposed_options(module, arguments, lambda name: self._variable(variables, name),
+                                         self._task.get_variable_manager().extra_vars,
+                                         lambda text: display.warning(name_variables(text))))
         source: ReducedFile | None = None
         try:
             # This creates a temporary directory on the node, so it fails if the node is unreachable.
@@ -69,6 +79,8 @@ class ActionModule(ActionBase):
             result = execute_module(self, arguments, variables)
             if source and result.get("traffic"):
                 name_endpoints(result["traffic"], source.pod_names)
+            if wanted.get("review") and not result.get("failed"):
+                result = with_options(module, arguments, result)
             warnings = result.pop(WARNINGS, None)
             if warnings:
                 result["warnings"] = [*(result.get("warnings") or ()), *warnings]

@@ -39,6 +39,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options, rewrite_messages
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder, error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 
 display = Display()
 # Ansible imports this file once, and runs it for each host.
@@ -54,6 +55,7 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         self._variables = task_vars or {}
+        warn_about_unknown(self._variables)
         folder, host = self._variable("nodenet_results_dir"), str(self._variables["inventory_hostname"])
         recorder = Recorder(str(folder), host, "node_audit") if folder else None
         try:

@@ -23,6 +23,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT, PLAN
 from ansible_collections.metal.nodenet.plugins.modules.plan_report import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.objects import fixed_part
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import failure_message, without_ignored
@@ -40,6 +42,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import 
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import (
     format_markdown,
+    format_movement,
     format_summary,
     format_table,
     group_data,
@@ -166,13 +169,19 @@ def _about(snapshot: dict[str, Any]) -> dict[str, str]:
 
 def _write_plan(fleet: Fleet, folder: Path, snapshot: dict[str, Any]) -> dict[str, str]:
     """Write the files of a plan, and return their paths as return values of the module."""
-    about = _about(snapshot)
+    about, review = _about(snapshot), {}
+    if fleet.reviews:
+        about["endpoints"] = format_movement(fleet)
+        modules = sorted({name for one in fleet.reviews.values() for name in one})
+        # The plan must outlive its snapshot, which later runs remove.
+        review["review"] = {**fixed_part(load_items(snapshot["path"]) if snapshot.get("path") else [], modules),
+                            "modules": modules, "hosts": fleet.reviews, "changes": fleet.reviewed_changes}
     json_path, markdown_path = str(folder / "plan.json"), str(folder / "plan.md")
     PLAN.check_replaceable(json_path)
     paths = _write_page(plan_page(fleet, about), folder, "plan.html")
     write_plan(json_path, {"created": about["created"],
                            "snapshot": {key: snapshot.get(key) for key in ("sha256", "source", "path", "services")},
-                           "versions": _versions(), **plan_data(fleet)})
+                           "versions": _versions(), **plan_data(fleet), **review})
     write_private(markdown_path, format_markdown(fleet, about).encode())
     return {"plan_json": json_path, "plan_md": markdown_path, **paths}
 

@@ -21,11 +21,16 @@ _MAX_STEPS = 4
 _MESSAGES = ("msg", "warnings", "exception", "not_compared")
 
 
-def naming_variables(task: Any, variables: Mapping[str, Any]) -> Callable[[str], str]:
-    """Return a function that names variables instead of options in a message. ``task``: Ansible's object."""
+def naming_variables(task: Any, variables: Mapping[str, Any],
+                     known: Mapping[str, str] | None = None) -> Callable[[str], str]:
+    """Return a function that names variables instead of options in a message.
+
+    ``task``: Ansible's object. ``known``: the variables of options whose values do not come from the task.
+    """
     arguments = (task.get_ds() or {}).get(task.action)
-    return replacing_options({option: _variable_of(option, value, variables)
-                              for option, value in (arguments.items() if isinstance(arguments, dict) else ())})
+    names = {option: _variable_of(option, value, variables)
+             for option, value in (arguments.items() if isinstance(arguments, dict) else ())}
+    return replacing_options({**names, **(known or {})})
 
 
 def replacing_options(names: Mapping[str, str]) -> Callable[[str], str]:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -17,6 +18,7 @@ import yaml
 from support.fleet import Fleet, cluster, make_nodes
 from support.foreign import foreign_part, load_foreign
 from support.node import Node
+from support.playbooks import PlaybookRun
 
 HOSTS = ["node1", "node2"]
 CALICO = {"node_calico_nat": True, "calico_nat_floating_ip_mappings": [],
@@ -73,6 +75,7 @@ def test_plan_apply_verify_heal_restore_roll_back_and_remove(fleet: Fleet) -> No
 
     applied = fleet.playbook("apply", **PLAN).ok()
     assert applied.changed("node1") and applied.changed("node2")
+    assert applied.stdout.endswith("\n2 nodes: 2 changed\n")
     text = fleet.nodes["node1"].save("ipv4")
     for part in ("KUBE-SVC-", "cali-nat-outgoing", "cali-cidr-block"):
         assert part in text
@@ -80,6 +83,7 @@ def test_plan_apply_verify_heal_restore_roll_back_and_remove(fleet: Fleet) -> No
     full = fleet.saves()
     again = fleet.playbook("apply").ok()
     assert not again.changed(), again.text
+    assert again.stdout.endswith("\n2 nodes: 2 unchanged\n")
     assert fleet.saves() == full
 
     # Another program flushes the tables. On a node with systemd, a timer runs the agent.
@@ -108,6 +112,7 @@ def test_plan_apply_verify_heal_restore_roll_back_and_remove(fleet: Fleet) -> No
     assert fleet.saves() != one_service
     rolled_back = fleet.playbook("rollback").ok()
     assert rolled_back.changed("node1") and rolled_back.changed("node2")
+    assert rolled_back.stdout.endswith("\n2 nodes: 2 rolled back\n")
     assert fleet.saves() == one_service
 
     fleet.playbook("remove").ok()
@@ -123,7 +128,7 @@ def test_a_changed_cluster_stops_apply_before_it_connects_to_a_node(fleet: Fleet
     fleet.write("cluster.json", cluster(["10.244.1.5", "10.244.2.6"]))
     before = fleet.saves()
     run = fleet.playbook("apply", **PLAN).failed("The input has changed since the plan", "No node was changed")
-    assert "Connect to the node" not in run.stdout
+    assert "Manage service rules" not in run.stdout
     assert fleet.saves() == before
 
 
@@ -165,6 +170,8 @@ def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> N
     run = fleet.playbook("apply", nodenet_probes=[probe]).failed("node1: ", "The node was rolled back.")
     assert foreign(fleet) == before
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
+    assert "rolled back node1 Run probe (command): never" in run.flat
+    assert run.stdout.endswith("\n2 nodes: 1 rolled back, 1 not reached\n")
     # The canary failed, so apply must not connect to the second node.
     assert "node2" not in run.stdout.partition("PLAY [Apply]")[2].partition("PLAY RECAP")[0]
     # No guard is left that would prevent another run.
@@ -199,7 +206,7 @@ def test_a_node_is_not_confirmed_if_a_probe_task_of_the_user_cannot_reach_it(fle
         "name": "Run a command", "ansible.builtin.command": "true",
         "vars": {"ansible_netns_name": elsewhere}}]))
     run = fleet.playbook("apply", nodenet_serial=[2], nodenet_probe_tasks="probe.yml")
-    run.failed("node1: the connection was lost")
+    run.failed("node1: the connection was lost", "2 nodes: 1 changed, 1 unreachable")
     assert json.loads(agent(fleet, "node1", "status").stdout)["guard"] is not None
     assert json.loads(agent(fleet, "node2", "status").stdout)["guard"] is None
     fleet.playbook("rollback", "--limit", "node1").ok()
@@ -257,3 +264,48 @@ def test_refused_effects_on_connections_prevent_the_change(fleet: Fleet) -> None
     fleet.playbook("apply", nodenet_refuse=["rejected"]).failed("this option refuses (rejected 1)")
     assert fleet.saves() == before
     fleet.playbook("apply", nodenet_refuse=["unmasqueraded"]).ok()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["kube_nat_refuse", "node_refuse"])
+def test_variables_in_the_inventory_have_an_effect_or_a_warning(fleet: Fleet, name: str) -> None:
+    fleet.nodes["node1"].module(cluster=[str(fleet.folder / "cluster.json")], remote_src=True)
+    fleet.write("cluster.json", cluster([]))
+    fleet.set_variables(nodenet_cluster_file="cluster.json", node_prerequisites=False, node_persistence=False,
+                        nodenet_seriall=1, kube_nat_state_dir=str(fleet.folder / "other"), **{name: ["rejected"]})
+    before = fleet.saves()
+    fleet.playbook("apply").failed(f"{name}: the plan has effects", "Did you mean nodenet_serial?",
+                                   "Set node_state_dir instead", "2 nodes: 1 failed, 1 not reached")
+    assert fleet.saves() == before
+
+
+@pytest.mark.slow
+def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) -> None:
+    def apply(next_cluster: dict[str, Any]) -> PlaybookRun:
+        replace = ["cp", str(fleet.write("next.json", next_cluster)), str(fleet.folder / "cluster.json")]
+        return fleet.playbook("apply", **variables, nodenet_probes=[{"name": "replace", "command": replace}])
+
+    for at, one in enumerate(fleet.nodes.values()):
+        one.module(cluster=[str(fleet.write("old.json", cluster([f"10.244.9.{at}"])))], remote_src=True)
+    variables = {**PLAN, "nodenet_current_endpoints": True, "kube_nat_masquerade_all": True, "node_persistence": False}
+    planned = fleet.playbook("plan", **variables).ok()
+    assert "node[1-2] kube_nat_chains rules +1 endpoints: default/web0:http moved on node[1-2]" in planned.flat
+    shutil.rmtree(fleet.folder / ".nodenet/snapshots")
+
+    before = fleet.saves()
+    apply(cluster(["10.244.1.5"], services=2)).failed("Service default/web1 is new", "1 changed, 1 not reached")
+    assert fleet.saves()["node2"] == before["node2"]
+    fleet.write("cluster.json", cluster(["10.244.1.6"]))
+    apply(cluster(["10.244.1.7"])).ok()
+    assert "10.244.1.6" in fleet.nodes["node1"].save("ipv4")
+    assert "10.244.1.7" in fleet.nodes["node2"].save("ipv4")
+
+    fleet.nodes["node2"].iptables("-t", "nat", "-F", "KUBE-POSTROUTING")
+    apply({}).failed("refused node2 kube_nat_chains: other changes than planned in KUBE-POSTROUTING")
+
+
+@pytest.mark.slow
+def test_an_unreachable_canary_stops_the_run(fleet: Fleet) -> None:
+    for prerequisites in (False, True):
+        fleet.playbook("apply", ansible_netns_name="nodenet-test-none", node_prerequisites=prerequisites).failed(
+            "2 nodes: 1 unreachable, 1 not reached")

@@ -8,6 +8,7 @@ from __future__ import annotations
 import ast
 import json
 import os
+import re
 import sys
 from collections.abc import Iterator
 from pathlib import Path
@@ -129,6 +130,30 @@ def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, ve
     assert result in done.flat, done.text
 
 
+@pytest.mark.slow
+def test_nftables_mode_needs_nft_and_no_iptables(fleet: Fleet) -> None:
+    def without(*tools: str) -> dict[str, str]:
+        return in_mounts(fleet.folder, *(f"mount --bind /dev/null /usr/sbin/{name}"
+                                         for name in ("xtables-nft-multi", "xtables-legacy-multi", "ipset", *tools)))
+
+    one = fleet.nodes["node-1"]
+    variables = {"kube_nat_mode": "nftables", "kube_nat_services": [service()], "persistence_units": "never",
+                 "node_prerequisites": False, **without()}
+    fleet.playbook("apply", **variables).ok()
+    assert "default/web" in one.exec("nft", "list", "ruleset")
+    fleet.playbook("apply", **{**variables, "kube_nat_services": [service("api")]},
+                   nodenet_probes=[{"name": "no", "command": ["false"], "retries": 0}]).failed("1 node: 1 rolled back")
+    assert "default/web" in one.exec("nft", "list", "ruleset")
+    assert "1 node: 1 changed" in fleet.playbook("remove", **{**variables, "kube_nat_mode": "auto"}).ok().stdout
+    assert one.exec("nft", "list", "ruleset") == ""
+
+    (fleet.folder / "library").mkdir()
+    (fleet.folder / "library" / "show_packages.py").write_text(PACKAGES)
+    done = fleet.role("node", "-v", tasks_from="prerequisites", **{**DISABLED, "prerequisites_install": True},
+                      **without("nft"), kube_nat_mode="nftables", ansible_package_use="ansible.legacy.show_packages")
+    assert re.search(r"msg: installs (kmod )?nftables$", done.ok().stdout, re.MULTILINE)
+
+
 def test_prerequisites_are_removed(fleet: Fleet) -> None:
     fleet.role("prerequisites", **{**DISABLED, "prerequisites_ip_forward": True}).ok()
     assert (fleet.folder / "sysctl.conf").exists()
@@ -193,7 +218,7 @@ def test_state_absent_installs_neither_prerequisites_nor_units(fleet: Fleet) -> 
 # ---- kube_nat and calico_nat ----
 
 #: Options that the action plugins set, not the user.
-INTERNAL = {"cluster_sha256"}
+INTERNAL = {"cluster_sha256", "review"}
 MODULES = {"kube_nat": ["kube_nat_chains"],
            "calico_nat": ["calico_masq", "floating_ip", "service_loop_block", "calico_host_ips"]}
 #: Options without a variable of the same name: calico_nat_expect_plans has the plans of all modules.

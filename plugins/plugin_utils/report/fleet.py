@@ -9,14 +9,23 @@ import hashlib
 import json
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import change_keys, stored_review
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.endpoints import (
+    harmful_effects,
+    review_counts,
+    review_diff,
+    review_traffic,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import (
     Traffic,
@@ -56,6 +65,8 @@ class ModuleResult:
     version: str
     #: The field ``traffic`` of the result, or None if the module did not compute it.
     traffic: Mapping[str, Any] | None
+    #: The field ``review`` of the result. Only a plan for current endpoints has it.
+    review: Mapping[str, Any] = field(default_factory=dict)
 
     def changed_names(self) -> dict[str, list[str]]:
         """Return the names of changed chains and sets by diff header, such as ``ipv4 nat``."""
@@ -92,6 +103,13 @@ class Fleet:
     failed: dict[str, str] = field(default_factory=dict)
     #: Hosts by warning.
     warnings: dict[str, list[str]] = field(default_factory=dict)
+    #: The ``plan_sha256`` of each module, by host.
+    hashes: dict[str, dict[str, str]] = field(default_factory=dict)
+    #: What a plan for current endpoints stores: the review of each module by host, and the changes that they refer to.
+    reviews: dict[str, dict[str, Any]] = field(default_factory=dict)
+    reviewed_changes: dict[str, list[str]] = field(default_factory=dict)
+    #: In such a plan: the hosts on which a service port gets other endpoints, by service port.
+    moved: dict[str, list[str]] = field(default_factory=dict)
 
     @property
     def changed_hosts(self) -> list[str]:
@@ -112,9 +130,41 @@ def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str]) -
         for module in modules:
             for warning in module.warnings:
                 fleet.warnings.setdefault(f"{module.name}: {warning}", []).append(host)
-        groups.setdefault(_group_key(modules), Group([], modules)).hosts.append(host)
+        key = _group_key(modules)
+        group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)))
+        group.hosts.append(host)
+        fleet.hashes[host] = {module.name: module.plan_sha256 for module in modules}
+        if all(module.review for module in modules):
+            fleet.reviews[host] = {one.name: stored_review(one.review, fleet.reviewed_changes) for one in modules}
+            group.modules = [_add_review(fleet, host, *pair) for pair in zip(group.modules, modules)]
     fleet.groups = _sort_groups(groups.values())
     return fleet
+
+
+def _under_review(module: ModuleResult) -> ModuleResult:
+    """Return a result without the movement of endpoints, if the module has separated it."""
+    if "changes" not in module.review:
+        return module
+    changes = list(map(Change._make, module.review["changes"]))
+    return replace(module, counts=review_counts(changes), diff=review_diff(changes, module.review["diff_limit"]),
+                   traffic=review_traffic(module.traffic, changes, module.review["moved"]))
+
+
+def _add_review(fleet: Fleet, host: str, shown: ModuleResult, module: ModuleResult) -> ModuleResult:
+    """Return the result that a group shows, with the changes of one more host. Record what else that host has."""
+    if "changes" not in module.review:
+        return shown
+    for name in module.review["moved"]:
+        fleet.moved.setdefault(name, []).append(host)
+    hidden = sorted(harmful_effects(module.traffic) - harmful_effects(shown.traffic))
+    if hidden:
+        effects = first_of(f"{name} is {effect}" for effect, name in hidden)
+        fleet.warnings.setdefault(f"with the current endpoints, traffic to {effects}", []).append(host)
+    known = set(map(tuple, shown.review["changes"]))
+    more = [one for one in module.review["changes"] if tuple(one) not in known]
+    if not more:
+        return shown
+    return _under_review(replace(shown, review={**shown.review, "changes": [*shown.review["changes"], *more]}))
 
 
 def read_groups(results: Path, hosts: Iterable[str]) -> list[Group]:
@@ -137,7 +187,7 @@ def error_lines(modules: Sequence[ModuleResult]) -> list[str]:
 
 def read_host(folder: Path, now: datetime | None = None) -> list[ModuleResult]:
     """Read the results of the modules on one host. Raises ``ReportError``."""
-    results = {name: _read_json(folder / f"{name}.json") for name in MODULE_ORDER}
+    results = read_results(folder)
     audit = _read_json(folder / "node_audit.json")
     if audit is not None:
         results = audit.get("modules") or {MODULE_ORDER[0]: audit}
@@ -146,6 +196,11 @@ def read_host(folder: Path, now: datetime | None = None) -> list[ModuleResult]:
                 for name in MODULE_ORDER if (found := results.get(name)) is not None]
     except (KeyError, TypeError, ValueError) as error:
         raise ReportError(f"{folder}: a result is damaged: {error!r}") from error
+
+
+def read_results(folder: Path) -> dict[str, dict[str, Any]]:
+    """Return the results of the modules on one host as they were recorded. Raises ``ReportError``."""
+    return {name: found for name in MODULE_ORDER if (found := _read_json(folder / f"{name}.json")) is not None}
 
 
 def _read_json(path: Path) -> dict[str, Any] | None:
@@ -174,7 +229,7 @@ def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> Modul
         configuration_changed=bool(result.get("remembered")),
         error=error_of(result), findings=_findings(name, result, now), is_unreachable=bool(result.get("unreachable")),
         version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
-        traffic=result.get("traffic"))
+        traffic=result.get("traffic"), review=result.get("review") or {})
 
 
 def _sort_groups(groups: Iterable[Group]) -> list[Group]:
@@ -183,7 +238,8 @@ def _sort_groups(groups: Iterable[Group]) -> list[Group]:
 
 def _group_key(modules: Iterable[ModuleResult]) -> str:
     """Return a key that is equal for hosts with the same changes. Warnings can differ."""
-    parts = [[module.name, module.changed, module.plan_sha256, module.configuration_changed,
+    parts = [[module.name, module.changed, change_keys(module.review["changes"])] if "changes" in module.review else
+             [module.name, module.changed, module.plan_sha256, module.configuration_changed,
               list(map(dict, module.diff)), sorted((module.traffic or {}).get("effects") or ())]
              for module in modules]
     return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()

@@ -10,6 +10,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group, ModuleResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN, describe_effects, harmful_lines
@@ -27,7 +28,15 @@ def format_table(fleet: Fleet, details: bool = False) -> list[str]:
     rows = [_HEADER, *_rows(fleet, traffic=True, details=details)]
     widths = [min(_MAX_WIDTH, max(len(row[column]) for row in rows)) for column in (0, 1)]
     lines = [f"{nodes:<{widths[0]}}  {module:<{widths[1]}}  {text}".rstrip() for nodes, module, text in rows]
+    lines += [f"endpoints: {format_movement(fleet)}"] if fleet.moved else []
     return lines + [f"warning ({compact_hosts(hosts)}): {text}" for text, hosts in fleet.warnings.items()]
+
+
+def format_movement(fleet: Fleet) -> str:
+    """Return which service ports get other endpoints, in a plan for current endpoints."""
+    hosts = compact_hosts(sorted({host for hosts in fleet.moved.values() for host in hosts}))
+    moved = f"{first_of(sorted(fleet.moved))} moved on {hosts}" if fleet.moved else "none moved"
+    return f"{moved}. Apply reads them again"
 
 
 def format_summary(fleet: Fleet) -> str:
@@ -55,14 +64,15 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any]) -> str:
     for group in fleet.groups:
         if group.changed:
             lines += ["", f"## {compact_hosts(group.hosts)}", *_group_diff(group)]
+    if fleet.moved:
+        lines += ["", "## Moved endpoints", ""]
+        lines += [f"- {name}: {compact_hosts(hosts)}" for name, hosts in sorted(fleet.moved.items())]
     return "\n".join(lines) + "\n"
 
 
 def plan_data(fleet: Fleet) -> dict[str, Any]:
     """Return the content of ``plan.json``."""
-    hashes = {host: {module.name: module.plan_sha256 for module in group.modules}
-              for group in fleet.groups for host in group.hosts}
-    return {"hosts": hashes, "failed": fleet.failed, "groups": group_data(fleet),
+    return {"hosts": fleet.hashes, "failed": fleet.failed, "groups": group_data(fleet),
             "warnings": [{"text": text, "hosts": hosts} for text, hosts in fleet.warnings.items()]}
 
 
@@ -119,6 +129,8 @@ def format_changes(module: ModuleResult) -> str:
         signs = [f"{sign}{counts[change]}" for sign, change in _SIGNS.items() if counts.get(change)]
         if signs:
             parts.append(f"{name} {' '.join(signs)}")
+    if not parts and "changes" in module.review and module.plan_sha256:
+        parts.append("only endpoints")
     if module.configuration_changed:
         parts.append("configuration")
     return ", ".join(parts) or "changes"

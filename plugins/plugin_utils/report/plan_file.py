@@ -18,6 +18,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import sha256_of, write_private
 
+#: The parts of ``review``, which only a plan for current endpoints has.
+_REVIEW = {"objects": dict, "target_ports": dict, "modules": list, "hosts": dict, "changes": dict}
+
 
 def write_plan(path: str, content: Mapping[str, Any]) -> None:
     """Write a plan. Raises ``OSError``."""
@@ -38,6 +41,10 @@ def read_plan(path: str) -> dict[str, Any]:
     for key in ("snapshot", "hosts"):
         if not isinstance(plan.get(key), dict):
             raise StateError(f"{path} is damaged: {key} is {short_repr(plan.get(key))}")
+    review = plan.get("review")
+    for key, kind in _REVIEW.items() if review is not None else ():
+        if not isinstance(review, dict) or not isinstance(review.get(key), kind):
+            raise StateError(f"{path} is damaged: review has no valid {key}")
     return plan
 
 

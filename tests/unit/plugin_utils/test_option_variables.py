@@ -15,8 +15,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables imp
 _TOP = Path(__file__).resolve().parents[3]
 #: The role ``node`` sets these variables of the other roles.
 _NODE = {name: value for file in ("kube_nat", "calico_nat")
-         for task in yaml.safe_load((_TOP / f"roles/node/tasks/{file}.yml").read_text())
-         for name, value in task["vars"].items()}
+         for name, value in yaml.safe_load((_TOP / f"roles/{file}/defaults/node.yml").read_text()).items()}
 _FLEET = yaml.safe_load((_TOP / "playbooks/vars/fleet.yml").read_text())
 
 
@@ -39,7 +38,7 @@ def task_of(file: str, module: str) -> Task:
 
 KUBE_NAT = task_of("roles/kube_nat/tasks/main.yml", "kube_nat_chains")
 MASQ = task_of("roles/calico_nat/tasks/main.yml", "calico_masq")
-SNAPSHOT = task_of("playbooks/tasks/read_cluster.yml", "cluster_snapshot")
+SNAPSHOT = task_of("playbooks/tasks/snapshot.yml", "cluster_snapshot")
 
 
 @pytest.mark.parametrize(("task", "variables", "message", "expected"), [

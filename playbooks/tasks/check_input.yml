@@ -1,0 +1,9 @@
+---
+# Reads the cluster. Fails if it is not as planned.
+- name: Save a snapshot
+  ansible.builtin.import_tasks: snapshot.yml
+
+- name: Check the input
+  metal.nodenet.change_step:
+    step: check_input
+  run_once: true

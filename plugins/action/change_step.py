@@ -1,0 +1,150 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Action plugin ``change_step``. It runs on the controller and does not connect to the host of the task."""
+
+from __future__ import annotations
+
+import secrets
+from collections.abc import Callable
+from datetime import datetime, timezone
+from typing import Any
+
+from ansible.errors import AnsibleActionFail
+from ansible.module_utils.parsing.convert_bool import boolean
+from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.modules.change_step import DOCUMENTATION
+from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import prefix_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.enforce import EnforcedPlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import probe_steps
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError, read_results
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of, results_folder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+
+_ARGUMENTS = documented_arguments(DOCUMENTATION)
+
+
+class ActionModule(ActionBase):
+    """Make the decisions of the playbooks apply, rollback and remove."""
+
+    TRANSFERS_FILES = False
+    _requires_connection = False
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Carry out one step and return its result."""
+        super().run(tmp, task_vars)
+        self._variables = task_vars or {}
+        warn_about_unknown(self._variables)
+        step = self.validate_argument_spec(argument_spec=_ARGUMENTS)[1]["step"]
+        steps: dict[str, Callable[[], dict[str, Any]]] = {
+            "check_variables": dict, "start": self._start, "check_input": self._check_input,
+            "check_nodes": self._check_nodes, "decide": self._decide, "applied": self._applied,
+            "rolled_back": self._rolled_back, "removed": self._completed}
+        if step not in steps:
+            raise AnsibleActionFail(f"step: {step!r} is not one of {', '.join(steps)}")
+        try:
+            return {"changed": False, **steps[step]()}
+        except (ClusterFileError, ReportError, StateError, OSError, ValueError) as error:
+            raise AnsibleActionFail(str(error)) from None
+
+    def _start(self) -> dict[str, Any]:
+        batch, hosts = self._value("ansible_play_batch"), self._value("ansible_play_hosts_all")
+        Display().display(f"{compact_hosts(batch)}: {len(batch)} of {len(hosts)} nodes")
+        return {"run_id": f"{datetime.now(timezone.utc):%Y%m%dT%H%M%SZ}-{secrets.randbelow(10**6):06}",
+                "hosts": list(hosts) if hosts[0] in batch else []}
+
+    def _check_input(self) -> dict[str, Any]:
+        self._probes()
+        plan = self._plan()
+        problem = plan and plan.input_problem(self._value("fleet_snapshot"))
+        return {"failed": True, "msg": problem} if problem else {}
+
+    def _check_nodes(self) -> dict[str, Any]:
+        plan, folder = self._plan(), results_folder(self._value("nodenet_results_dir"))
+        groups: dict[tuple[str, str], list[str]] = {}
+        for host in self._value("ansible_play_hosts_all"):
+            results = read_results(folder / host)
+            error = self._variables["hostvars"][host].get("fleet_error") or "; ".join(
+                dict.fromkeys(filter(None, map(error_of, results.values()))))
+            problem = error or (plan and plan.node_problem(host, results))
+            if problem:
+                is_lost = any(one.get("unreachable") for one in results.values())
+                groups.setdefault((outcomes.UNREACHABLE if is_lost else outcomes.REFUSED, problem), []).append(host)
+        if not groups:
+            return {}
+        return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],
+                "msg": f"{compact_hosts([host for hosts in groups.values() for host in hosts])}: not as planned, the "
+                       "table shows the reason. No node was changed. Run plan.yml again and review the new plan"}
+
+    def _decide(self) -> dict[str, Any]:
+        plan, results = self._plan(), self._results()
+        problem = plan and plan.node_problem(self._value("inventory_hostname"), results)
+        if problem:
+            return {"failed": True, "refused": True, "msg": problem}
+        return {"writes": any(one.get("changed") for one in results.values()), "probes": self._probes()}
+
+    def _applied(self) -> dict[str, Any]:
+        error = self._value("fleet_error")
+        if error:
+            outcome, note = self._after_failure()
+            return {"failed": True, "msg": f"{self._value('inventory_hostname')}: {error}{note}",
+                    "outcome": [outcome, error if outcome == outcomes.ROLLED_BACK else error + note]}
+        # Ansible removes a host from the run if a task cannot reach it. No rescue section handles that.
+        lost = sorted(set(self._value("ansible_play_hosts_all")) - set(self._value("ansible_play_hosts")))
+        if lost:
+            return {**self._completed(), "failed": True,
+                    "msg": f"{compact_hosts(lost)}: the connection was lost. If a guard is armed on the node, the node "
+                           "rolls back when the guard expires"}
+        return self._completed()
+
+    def _after_failure(self) -> tuple[str, str]:
+        """Return the outcome of a host on which a task has failed, and what to add to the error."""
+        rollback, failure = self._value("fleet_rollback"), self._value("ansible_failed_result")
+        if rollback.get("failed"):
+            return outcomes.UNCONFIRMED, (f". The controller could not roll the node back ({error_of(rollback)}). The "
+                                          "node rolls back by itself when its guard expires.")
+        if not rollback.get("skipped"):
+            return outcomes.ROLLED_BACK, ". The node was rolled back."
+        if self._value("fleet_is_confirmed"):
+            return outcomes.FAILED, ". The node keeps its new rules."
+        if failure.get("unreachable_node"):
+            return outcomes.UNREACHABLE, ""
+        return outcomes.REFUSED if failure.get("refused") else outcomes.FAILED, ""
+
+    def _completed(self) -> dict[str, Any]:
+        changed = [name for name, one in self._results().items() if one.get("changed")]
+        return {"outcome": [outcomes.CHANGED if changed else outcomes.UNCHANGED, ", ".join(changed)]}
+
+    def _rolled_back(self) -> dict[str, Any]:
+        result = self._value("fleet_rollback")
+        if not result["changed"]:
+            return {"outcome": [outcomes.UNCHANGED, ""]}
+        return {"outcome": [outcomes.CHANGED if self._task.check_mode else outcomes.ROLLED_BACK,
+                            ", ".join(result["restored"])]}
+
+    def _plan(self) -> EnforcedPlan | None:
+        if not self._value("fleet_by_plan"):
+            return None
+        current = self._value("fleet_current_endpoints")
+        if current and boolean(self._value("nodenet_planned_input"), strict=False):
+            raise ValueError("nodenet_planned_input: true contradicts nodenet_current_endpoints: true. Set one of them "
+                             "to false")
+        return EnforcedPlan(self._value("fleet_plan_file"), self._value("nodenet_plan"), current)
+
+    def _probes(self) -> list[dict[str, Any]]:
+        return list(probe_steps(self._value("nodenet_probes") or []))
+
+    def _results(self) -> dict[str, Any]:
+        """Return the registered results of the modules that have run on this host."""
+        found = {name: self._variables.get(f"{prefix_of(name)}_result") for name in MODULE_ORDER}
+        return {name: result for name, result in found.items() if result and not result.get("skipped")}
+
+    def _value(self, name: str) -> Any:
+        return self._templar.template(self._variables[name]) if name in self._variables else None

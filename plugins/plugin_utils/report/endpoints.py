@@ -1,0 +1,66 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Converts the results of a plan, so that they show the change under review apart from moving endpoints."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN
+
+
+def review_diff(changes: Collection[Change], limit: int) -> list[dict[str, str]]:
+    """Return a diff with an entry for each family and dataplane. ``limit``: that of its lines; 0 for none."""
+    entries = []
+    for label in dict.fromkeys(one.label for one in changes):
+        found = sorted((one for one in changes if one.label == label),
+                       key=lambda one: ("/" in one.subject, one.subject))
+        shown = found[:limit or None]
+        rest = f"# {len(found) - limit} more lines than diff_limit, {limit}\n" if len(shown) < len(found) else ""
+        entries.append({"before_header": label, "after_header": label, "before": "".join(_lines(shown, "-")),
+                        "after": "".join(_lines(shown, "+")) + rest})
+    return entries
+
+
+def _lines(changes: Iterable[Change], sign: str) -> Iterator[str]:
+    subject = None
+    for one in changes:
+        if one.subject != subject:
+            subject = one.subject
+            yield f"# {subject}\n"
+        if one.sign == sign:
+            yield f"{one.line}\n"
+
+
+def review_counts(changes: Iterable[Change]) -> dict[str, dict[str, int]]:
+    """Return the number of added and removed frontends and other rules."""
+    counts = {name: {"added": 0, "changed": 0, "removed": 0} for name in ("frontends", "rules")}
+    for one in changes:
+        counts["frontends" if one.is_frontend else "rules"]["added" if one.sign == "+" else "removed"] += 1
+    return counts
+
+
+def review_traffic(traffic: Mapping[str, Any] | None, changes: Collection[Change],
+                   moved: Collection[str]) -> dict[str, Any] | None:
+    """Return the effects on connections without those that other endpoints explain."""
+    if not traffic or not changes:
+        return None
+    only_moved = set(moved) - {one.subject for one in changes}
+    kept, effects = [], Counter(traffic["effects"])
+    for one in traffic["changes"]:
+        if one.get("service") in only_moved:
+            effects -= Counter(one["effects"])
+        else:
+            kept.append(one)
+    return {**traffic, "changes": kept, "effects": dict(effects),
+            "count": traffic["count"] - len(traffic["changes"]) + len(kept)}
+
+
+def harmful_effects(traffic: Mapping[str, Any] | None) -> set[tuple[str, str]]:
+    """Return each harmful effect with its service or destination."""
+    return {(PLAN.effects[effect], one.get("service") or one["destination"])
+            for one in (traffic or {}).get("changes", ()) for effect in one["effects"] if effect in PLAN.harmful}
