@@ -77,7 +77,7 @@ def test_a_watch_without_events_is_no_failure(nft_agent: Agent, tmp_path: Path) 
         thread = threading.Thread(target=watch, daemon=True)
         thread.start()
         wait_until(watches, "the watch begins")
-        # The server is silent for longer than the timeout of other requests.
+        # The server is silent for longer than a connection may take.
         time.sleep(2)
         assert received == []
         one.disconnect()

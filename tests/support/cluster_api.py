@@ -19,6 +19,7 @@ import ssl
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -86,6 +87,9 @@ class ClusterApi:
         self.page_size, self.expired_pages = 500, 0
         #: HTTP status for all requests to a path.
         self.errors: dict[str, int] = {}
+        #: The same for watches that follow a list, and further headers of all responses that are no watch.
+        self.watch_errors: dict[str, int] = {}
+        self.headers: dict[str, str] = {}
         #: Paths whose next response is cut, or followed by invalid data.
         self.cut: list[str] = []
         self.garbage: list[str] = []
@@ -233,6 +237,7 @@ class _Server(ThreadingHTTPServer):
 
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
     server: _Server
 
     def do_GET(self) -> None:
@@ -246,6 +251,8 @@ class _Handler(BaseHTTPRequestHandler):
             self._error(401)
         elif url.path in api.errors:
             self._error(api.errors[url.path])
+        elif url.path in api.watch_errors and "resourceVersion" in query:
+            self._error(api.watch_errors[url.path])
         elif url.path == "/version":
             self._send(200, {"major": "1", "minor": "37", "gitVersion": "v1.37.0"})
         elif url.path not in PATHS:
@@ -293,6 +300,8 @@ class _Handler(BaseHTTPRequestHandler):
         self.send_response(status)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(body)))
+        for name, text in self.server.api.headers.items():
+            self.send_header(name, text)
         self.end_headers()
         self.wfile.write(body[:len(body) // 2] if cut else body)
         if cut:
@@ -315,12 +324,13 @@ class _Handler(BaseHTTPRequestHandler):
                 lines = [{"type": "ADDED", "object": item} for item in api.selected(kind, query)]
                 lines.append({"type": "BOOKMARK", "object": {"kind": kind, "apiVersion": version, "metadata": {
                     "resourceVersion": str(seen), "annotations": {"k8s.io/initial-events-end": "true"}}}})
+        end = time.monotonic() + int(query.get("timeoutSeconds", 3600))
         while True:
             self._write(path, lines)
             with api.changed:
-                while api.generation == generation and api.version == seen:
-                    api.changed.wait()
-                if api.generation != generation:
+                while api.generation == generation and api.version == seen and time.monotonic() < end:
+                    api.changed.wait(end - time.monotonic())
+                if api.generation != generation or time.monotonic() >= end:
                     break
                 lines = [{"type": event, "object": item} for number, event, item in api.events
                          if number > seen and item["kind"] == kind and matches(item, query)]

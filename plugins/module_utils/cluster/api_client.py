@@ -9,22 +9,25 @@ The controller reads clusters with ``plugin_utils/cluster/api.py``, which suppor
 from __future__ import annotations
 
 import json
+import re
 import socket
 import ssl
+import time
 from collections.abc import Mapping
+from email.utils import mktime_tz, parsedate_tz
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from typing import NamedTuple
 from urllib.parse import urlencode, urlsplit
 
-#: Seconds to wait for a connection, and by default for each part of a response.
-_TIMEOUT = 60.0
-#: Seconds after which a connection to a dead server ends.
-_DEAD_AFTER = 30
+#: Seconds to wait for a connection, and for its TLS handshake.
+_TIMEOUT = 5.0
+#: A longer ``Retry-After`` is cut to so many seconds.
+_MAX_RETRY_AFTER = 300.0
 _MAX_MESSAGE_BYTES = 10_000
 
 
 class ApiAccess(NamedTuple):
-    """How to reach the API. Files are read for each request, so they can be replaced at any time."""
+    """How to reach the API. The files can be replaced at any time."""
 
     #: URLs such as ``https://192.0.2.1:6443``. If one server does not answer, the next one is used.
     servers: tuple[str, ...]
@@ -41,77 +44,155 @@ class ApiAccess(NamedTuple):
 class ApiError(Exception):
     """The API refused a request, or no server answered. ``status`` is 0 in the latter case."""
 
-    def __init__(self, status: int, message: str) -> None:
+    def __init__(self, status: int, message: str, retry_after: float = 0) -> None:
         super().__init__(message)
         self.status = status
+        #: Seconds until a server accepts the next request.
+        self.retry_after = retry_after
+
+    @property
+    def is_unavailable(self) -> bool:
+        """True if the server is down or overloaded, so that another kind of request would not help."""
+        return self.status in (0, 429, 502, 503)
+
+
+class _Request(NamedTuple):
+    path: str
+    query: Mapping[str, str]
+    timeout: float
+    body: str | None = None
 
 
 class ApiClient:
-    """Sends requests to one of the API servers. Each thread needs its own client."""
+    """Sends requests to one of the API servers, and keeps the connection. Each thread needs its own client."""
 
     def __init__(self, access: ApiAccess) -> None:
         self._access = access
-        self._current = 0
+        #: The first one is in use.
+        self._servers = list(access.servers)
+        self._connection: _Connection | None = None
+        #: The last failure of each server, and the monotonic time before which it wants no request.
+        self._failures: dict[str, tuple[ApiError, float]] = {}
 
-    def get(self, path: str, query: Mapping[str, str], timeout: float = _TIMEOUT) -> HTTPResponse:
-        """Return the response to a successful request. The caller must close it. Raises :class:`ApiError`.
+    def get(self, path: str, query: Mapping[str, str], timeout: float) -> HTTPResponse:
+        """Return the response to a successful request. Raises :class:`ApiError`.
 
-        ``timeout``: seconds after which the server must have sent more of the response.
+        The caller reads it to its end, or calls :meth:`close`. ``timeout``: seconds for which the server may be silent.
         """
-        url = f"{path}?{urlencode(query)}"
-        failures = []
-        for _server in self._access.servers:
-            server = self._access.servers[self._current % len(self._access.servers)]
-            try:
-                response = self._request(server, url, timeout)
-            except (OSError, HTTPException, ValueError) as error:
-                failures.append(f"{server}: {error or type(error).__name__}")
-                self._current += 1
-                continue
-            if response.status == 200:
-                return response
-            message = _message(response)
-            response.close()
-            raise ApiError(response.status, f"{server}{path}: {response.status} {message}")
-        raise ApiError(0, "; ".join(failures))
+        return self._send(_Request(path, query, timeout))
 
-    def _request(self, server: str, url: str, timeout: float) -> HTTPResponse:
-        access, parts = self._access, urlsplit(server)
-        context = ssl.create_default_context(cafile=access.ca_file)
-        # Many clusters have certificates without the extensions that Python requires since version 3.13.
-        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-        if access.certificate_file:
-            context.load_cert_chain(access.certificate_file, access.key_file)
-        headers = {"Accept": "application/json", "User-Agent": "metal.nodenet"}
-        if access.token_file:
-            with open(access.token_file, encoding="ascii") as file:
-                headers["Authorization"] = f"Bearer {file.read().strip()}"
-        connection = _Connection(parts.hostname or "", parts.port or 443, context, access.server_name)
-        # With this header, the response closes the connection.
-        connection.request("GET", parts.path.rstrip("/") + url, headers={**headers, "Connection": "close"})
-        connected = connection.sock
-        response = connection.getresponse()
-        connected.settimeout(timeout)
-        return response
+    def post(self, path: str, value: object, timeout: float) -> HTTPResponse:
+        """Like :meth:`get`, for a request with a JSON body. It may be sent more than once."""
+        return self._send(_Request(path, {}, timeout, json.dumps(value)))
+
+    def _send(self, request: _Request) -> HTTPResponse:
+        token = self._token()
+        for server in tuple(self._servers):
+            if server not in self._failures or self._failures[server][1] <= time.monotonic():
+                try:
+                    return self._send_to(server, request, token)
+                except ApiError as error:
+                    if not error.is_unavailable and error.status < 500:
+                        self.close()
+                        raise
+                    self._failures[server] = error.with_traceback(None), time.monotonic() + error.retry_after
+            self.use_next_server()
+        errors, times = zip(*(self._failures[server] for server in self._access.servers))
+        raise ApiError(max(one.status for one in errors), "; ".join(map(str, errors)), min(times) - time.monotonic())
+
+    def use_next_server(self) -> None:
+        """Send the next request to another server, if there is one."""
+        self.close()
+        self._servers.append(self._servers.pop(0))
+
+    def close(self) -> None:
+        """Close the connection. The next request opens a new one."""
+        if self._connection is not None:
+            self._connection.close()
+            self._connection = None
+
+    def _token(self) -> str:
+        path = self._access.token_file
+        if not path:
+            return ""
+        try:
+            with open(path, "rb") as file:
+                token = file.read().strip()
+        except OSError as error:
+            raise ApiError(0, f"token_file: {path} cannot be read: {error.strerror}") from None
+        # Python's own message about an invalid header would show the token.
+        if not re.fullmatch(rb"[ -~]+", token):
+            raise ApiError(0, f"token_file: {path} must contain one line of ASCII characters")
+        return token.decode()
+
+    def _send_to(self, server: str, request: _Request, token: str) -> HTTPResponse:
+        headers = {"Accept": "application/json", "Content-Type": "application/json", "User-Agent": "metal.nodenet",
+                   **({"Authorization": f"Bearer {token}"} if token else {})}
+        status, retry_after, shown = 0, 0.0, without_credentials(server)
+        try:
+            response = self._request(server, request, headers)
+            if response.status in (200, 201):
+                return response
+            with response:
+                status, retry_after = response.status, _retry_after(response)
+                message = f"{shown}{request.path}: {status} {_message(response)}"
+        except (OSError, HTTPException, ValueError) as error:
+            message = f"{shown}: {str(error) or type(error).__name__}"
+        # A proxy may quote the request.
+        raise ApiError(status, message.replace(token, "********") if token else message, retry_after)
+
+    def _request(self, server: str, request: _Request, headers: Mapping[str, str]) -> HTTPResponse:
+        if self._connection is not None:
+            try:
+                return self._connection.exchange(request, headers)
+            except socket.timeout:
+                raise
+            except (OSError, HTTPException):
+                # A server may close a connection between two requests.
+                self.close()
+        self._connection = _Connection(server, self._access)
+        return self._connection.exchange(request, headers)
+
+
+def without_credentials(url: str) -> str:
+    """Return a URL for messages: without a user and a password."""
+    return re.sub(r"^(\w+://)?.*@", r"\1", url, flags=re.DOTALL)
 
 
 class _Connection(HTTPSConnection):
-    """A connection that notices a dead server, and can expect another name in its certificate."""
+    """A connection that can expect another name in the server's certificate."""
 
-    def __init__(self, host: str, port: int, context: ssl.SSLContext, server_name: str) -> None:
-        super().__init__(host, port, timeout=_TIMEOUT, context=context)
-        self._tls = context
-        self._server_name = server_name or host
+    def __init__(self, server: str, access: ApiAccess) -> None:
+        parts = urlsplit(server)
+        self._tls = ssl.create_default_context(cafile=access.ca_file)
+        # Many clusters have certificates without the extensions that Python requires since version 3.13.
+        self._tls.verify_flags &= ~ssl.VERIFY_X509_STRICT
+        if access.certificate_file:
+            self._tls.load_cert_chain(access.certificate_file, access.key_file)
+        super().__init__(parts.hostname or "", parts.port or 443, timeout=_TIMEOUT, context=self._tls)
+        self._server_name = access.server_name or self.host
+        self._prefix = parts.path.rstrip("/")
 
     def connect(self) -> None:
         """Connect, and verify the server."""
         HTTPConnection.connect(self)
-        # During a watch, the server may have nothing to send for minutes.
-        for option, value in ((socket.TCP_KEEPIDLE, _DEAD_AFTER // 2), (socket.TCP_KEEPINTVL, _DEAD_AFTER // 6),
-                              (socket.TCP_KEEPCNT, 3)):
-            self.sock.setsockopt(socket.IPPROTO_TCP, option, value)
-        self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
         self.sock = self._tls.wrap_socket(self.sock, server_hostname=self._server_name)
+
+    def exchange(self, request: _Request, headers: Mapping[str, str]) -> HTTPResponse:
+        """Send a request, and wait for the headers of the response."""
+        url = f"{self._prefix}{request.path}?{urlencode(request.query)}"
+        self.request("POST" if request.body else "GET", url, request.body, headers)
+        self.sock.settimeout(request.timeout)
+        return self.getresponse()
+
+
+def _retry_after(response: HTTPResponse) -> float:
+    """Return the seconds that the header ``Retry-After`` asks for, as a number or as a date."""
+    text = response.headers.get("Retry-After", "").strip()
+    if text.isdecimal():
+        return min(float(text), _MAX_RETRY_AFTER)
+    date = parsedate_tz(text)
+    return min(mktime_tz(date) - time.time(), _MAX_RETRY_AFTER) if date else 0.0
 
 
 def _message(response: HTTPResponse) -> str:

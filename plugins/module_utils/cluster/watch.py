@@ -17,16 +17,21 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import shor
 
 #: Objects on one page of a list.
 _PAGE_SIZE = 500
-#: Seconds until the server ends a watch. A random number spreads the requests of many nodes.
-_WATCH_SECONDS = (300, 600)
-#: Seconds without any event after which a watch has failed. Without changes, there may be none until its end.
-_SILENCE = _WATCH_SECONDS[1] + 60.0
+#: Seconds until the server ends a watch. Behind a TCP balancer, only this end tells a quiet cluster from a server that
+#: hangs. The next watch uses the same connection. A random number spreads the requests of many nodes.
+_WATCH_SECONDS = (20, 25)
+#: The same after a failure, which is over when a watch has reached its end.
+_TRIAL_SECONDS = 2
+#: The same for a list that is sent as events.
+_LIST_SECONDS = 300
+#: A server has failed if it sends nothing for so many seconds.
+_SILENCE = _WATCH_SECONDS[1] + 5.0
 _READ_BYTES = 1 << 16
 #: The bookmark with this annotation follows the last object that existed when the watch began.
 _INITIAL_EVENTS_END = "k8s.io/initial-events-end"
 
-#: Seconds before a failed request is repeated.
-_FIRST_DELAY, _LAST_DELAY = 0.8, 30.0
+#: Seconds before a failed request is repeated. A random factor of up to 2 is applied.
+_FIRST_DELAY, _LAST_DELAY = 0.8, 15.0
 
 
 class Resource(NamedTuple):
@@ -52,7 +57,7 @@ class Receiver(Protocol):
         """Return what is kept of an object. A complete list consists of such parts."""
 
     def replace(self, items: list[dict[str, Any]]) -> None:
-        """Take a complete list. Raises ``ValueError`` to refuse it."""
+        """Take a complete list. Raises :class:`ListRefused`, and ``ValueError`` for invalid objects."""
 
     def update(self, item: dict[str, Any]) -> None:
         """Take an added or a changed object, reduced."""
@@ -64,8 +69,19 @@ class Receiver(Protocol):
         """Take the reason for which the objects may be outdated; an empty text if they are not any more."""
 
 
+class ListRefused(ValueError):
+    """A receiver does not take a list, and wants another one after ``retry_after`` seconds."""
+
+    def __init__(self, message: str, retry_after: float) -> None:
+        super().__init__(message)
+        self.retry_after = retry_after
+
+
 class _Expired(Exception):
     """The server no longer knows the version from which the watch should continue."""
+
+    def __init__(self) -> None:
+        super().__init__("the version of the watch has expired")
 
 
 class Watcher:
@@ -78,29 +94,42 @@ class Watcher:
         self._paths = list(resource.paths)
         #: The version of the last change, from which a watch continues. Empty: list all objects first.
         self._version = ""
+        self._delay = _FIRST_DELAY
+        #: Whether something has failed since a watch has last reached its end.
+        self._failing = False
 
     def run(self, pause: Callable[[float], bool]) -> None:
         """Follow the resource until ``pause`` returns True. It waits so many seconds, or less to stop."""
-        delay = _FIRST_DELAY
-        while True:
-            try:
-                if not self._version:
-                    self._list()
-                self._receiver.failed("")
-                delay = _FIRST_DELAY
-                self._watch()
-                wait = 0.0
-            except _Expired:
-                self._version = ""
-                wait = random.uniform(0, _FIRST_DELAY)
-            except (ApiError, OSError, HTTPException, ValueError) as error:
-                self._receiver.failed(str(error) or type(error).__name__)
-                if isinstance(error, ValueError):
-                    # A refused list or an invalid event: only a new list can help.
-                    self._version = ""
-                wait, delay = delay * random.uniform(1, 2), min(delay * 2, _LAST_DELAY)
-            if pause(wait):
-                return
+        while not pause(self._attempt()):
+            pass
+        self._client.close()
+
+    def _attempt(self) -> float:
+        """Watch once, after a list if one is needed. Return the seconds until the next attempt."""
+        try:
+            if not self._version:
+                self._list()
+            self._watch()
+        except (_Expired, ApiError, OSError, HTTPException, ValueError) as error:
+            return self._handle(error)
+        self._receiver.failed("")
+        self._delay, self._failing = _FIRST_DELAY, False
+        return 0.0
+
+    def _handle(self, error: Exception) -> float:
+        """Report a failure, and prepare the next attempt. Return the seconds until then."""
+        was_failing, self._failing = self._failing, True
+        self._client.use_next_server()
+        if not (isinstance(error, (OSError, HTTPException)) or isinstance(error, ApiError) and error.is_unavailable):
+            # Lists also keep the objects nearly current while a server refuses all watches.
+            self._version = ""
+        if isinstance(error, _Expired) and not was_failing:
+            return random.uniform(0, _FIRST_DELAY)
+        self._receiver.failed(str(error) or type(error).__name__)
+        if isinstance(error, ListRefused):
+            return max(error.retry_after, _FIRST_DELAY)
+        wait, self._delay = self._delay * random.uniform(1, 2), min(self._delay * 2, _LAST_DELAY)
+        return max(wait, error.retry_after) if isinstance(error, ApiError) else wait
 
     # --- lists ---
 
@@ -108,18 +137,20 @@ class Watcher:
         try:
             self._stream_list()
         except ApiError as error:
-            if not error.status:
+            if error.is_unavailable:
                 raise
             # The server or its etcd may be too old for this. If it has another reason, it refuses a page, too.
+            self._client.close()
             self._read_pages()
 
     def _stream_list(self) -> None:
         """Receive all objects as events of a watch, which needs less memory than a list."""
         items: list[dict[str, Any]] = []
         query = {"watch": "true", "sendInitialEvents": "true", "resourceVersionMatch": "NotOlderThan",
-                 "allowWatchBookmarks": "true", "timeoutSeconds": str(_WATCH_SECONDS[0])}
+                 "allowWatchBookmarks": "true", "timeoutSeconds": str(_LIST_SECONDS)}
         for kind, item in self._events(self._get(query)):
             if kind == "BOOKMARK" and (_metadata(item).get("annotations") or {}).get(_INITIAL_EVENTS_END) == "true":
+                self._client.close()
                 self._receiver.replace(items)
                 self._version = _version(item)
                 return
@@ -159,10 +190,10 @@ class Watcher:
     def _watch(self) -> None:
         """Receive changes until the server ends the watch. Raises :class:`_Expired`."""
         query = {"watch": "true", "resourceVersion": self._version, "allowWatchBookmarks": "true",
-                 "timeoutSeconds": str(random.randint(*_WATCH_SECONDS))}
-        started, version = time.monotonic(), self._version
+                 "timeoutSeconds": str(_TRIAL_SECONDS if self._failing else random.randint(*_WATCH_SECONDS))}
+        started, has_changes = time.monotonic(), False
         try:
-            response = self._get(query, _SILENCE)
+            response = self._get(query)
         except ApiError as error:
             if error.status == 410:
                 raise _Expired from None
@@ -173,7 +204,9 @@ class Watcher:
             elif kind != "BOOKMARK":
                 self._receiver.update(self._receiver.reduce(item))
             self._version = _version(item)
-        if self._version == version and time.monotonic() - started < 1:
+            if kind != "BOOKMARK":
+                self._delay, has_changes = _FIRST_DELAY, True
+        if not has_changes and time.monotonic() - started < 1:
             # Do not repeat this without a pause.
             raise ApiError(0, f"{self._resource.kind}: the server ended the watch immediately")
 
@@ -191,11 +224,11 @@ class Watcher:
                     raise ApiError(int(item.get("code") or 0), f"{self._resource.kind}: {item.get('message')}")
                 yield str(kind), item
 
-    def _get(self, query: dict[str, str], timeout: float = 60) -> HTTPResponse:
+    def _get(self, query: dict[str, str]) -> HTTPResponse:
         """Request the first path, and forget it if the server does not know it but there is another one."""
         while True:
             try:
-                return self._client.get(self._paths[0], {**self._resource.selectors, **query}, timeout)
+                return self._client.get(self._paths[0], {**self._resource.selectors, **query}, _SILENCE)
             except ApiError as error:
                 if error.status != 404 or len(self._paths) == 1:
                     raise

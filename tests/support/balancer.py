@@ -1,0 +1,58 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A TCP balancer in the namespace of a test node, whose server can hang or go down."""
+
+from __future__ import annotations
+
+import select
+import socket
+import threading
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager, suppress
+
+
+class Balancer:
+    """Forwards connections."""
+
+    def __init__(self, connect: Callable[[], socket.socket]) -> None:
+        #: While this is set, all connections are closed.
+        self.down = False
+        self.connections = 0
+        self._connect = connect
+        self._last_hanging = 0
+
+    def hang(self) -> None:
+        """Keep the existing connections open, but forward nothing on them any more. New ones work."""
+        self._last_hanging = self.connections
+
+    def serve(self, listener: socket.socket) -> None:
+        """Accept connections until the listener is shut down."""
+        with suppress(OSError):
+            while True:
+                client, _address = listener.accept()
+                self.connections += 1
+                threading.Thread(target=self._forward, args=(client, self.connections), daemon=True).start()
+
+    def _forward(self, client: socket.socket, number: int) -> None:
+        with suppress(OSError), client, self._connect() as server:
+            while not self.down:
+                for source in select.select([client, server], [], [], 0.5)[0]:
+                    data = source.recv(1 << 16)
+                    if not data:
+                        return
+                    if number > self._last_hanging:
+                        (server if source is client else client).sendall(data)
+
+
+@contextmanager
+def balancer(listener: socket.socket, connect: Callable[[], socket.socket]) -> Iterator[Balancer]:
+    """Forward the connections of a listener to those that ``connect`` opens."""
+    one = Balancer(connect)
+    threading.Thread(target=one.serve, args=(listener,), daemon=True).start()
+    with listener:
+        try:
+            yield one
+        finally:
+            one.down = True
+            listener.shutdown(socket.SHUT_RDWR)
