@@ -40,8 +40,8 @@ def running_programs(names: Sequence[str]) -> list[OtherProgram]:
     namespace = _namespace("self", "net")
     found = []
     for pid in sorted(filter(str.isdigit, os.listdir("/proc")), key=int):
-        name = _program_name(pid, names)
-        if name and _namespace(pid, "net") == namespace:
+        name = _program_name(pid, names) if _namespace(pid, "net") == namespace else None
+        if name:
             found.append(OtherProgram(name, f"pid {pid}"))
     return found
 
@@ -83,14 +83,22 @@ def _program_name(pid: str, names: Sequence[str]) -> str | None:
     Further words of a name are subcommands.
     """
     try:
-        with open(f"/proc/{pid}/comm", encoding="utf-8", errors="replace") as file:
-            command = file.read().strip()
-        with open(f"/proc/{pid}/cmdline", encoding="utf-8", errors="replace") as file:
-            path, *arguments = file.read().split("\0")
+        command = _read(f"/proc/{pid}/comm").strip()
+        path, *arguments = _read(f"/proc/{pid}/cmdline").split("\0")
     except OSError:
         return None
+    known = command, path.rpartition("/")[2]
     for name in names:
         program, *subcommands = name.split()
-        if program in (command, os.path.basename(path)) and all(word in arguments for word in subcommands):
+        if program in known and all(word in arguments for word in subcommands):
             return name
     return None
+
+
+def _read(path: str) -> str:
+    """Return the beginning of a file. This is faster than ``open``, and runs for each process before each write."""
+    handle = os.open(path, os.O_RDONLY)
+    try:
+        return os.read(handle, 1 << 16).decode("utf-8", "replace")
+    finally:
+        os.close(handle)
