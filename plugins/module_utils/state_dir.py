@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import (
     CACHED_RESULT,
     FOLLOW_OPTIONS,
+    FOLLOWED_OBJECTS,
     GUARD_RECORD,
     LAST_APPLIED,
     ROLLBACK_SNAPSHOT,
@@ -39,14 +40,15 @@ PENDING = "pending"
 GUARD = "guard"
 #: The snapshot of the last confirmed run.
 PREVIOUS = "previous"
-#: The options of the program that follows the cluster, and its credentials.
+#: The options of the program that follows the cluster, its credentials, and the objects that it has followed.
 FOLLOW = "follow"
 LOCK = "lock"
 LOG = "guard.log"
 
-#: The format of the JSON files in each folder, except for snapshots.
+#: The format of the JSON files in each folder, and of those that have their own.
 _FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, PREVIOUS: GUARD_RECORD,
             FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
+_FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS}
 #: Prefix of temporary files.
 _TEMPORARY = ".new-"
 
@@ -177,7 +179,7 @@ def write_atomically(path: str, data: bytes, mode: int = 0o600) -> None:
 
 
 def _format_of(folder: str, name: str) -> Format:
-    return ROLLBACK_SNAPSHOT if name == "snapshot.json" else _FORMATS[folder]
+    return _FORMATS_BY_NAME.get(name) or _FORMATS[folder]
 
 
 def _check_permissions(path: str) -> None:

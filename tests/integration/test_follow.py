@@ -42,7 +42,7 @@ METRICS = {f"kubeproxy_{name}" for name in (
     "sync_proxy_rules_duration_seconds", "network_programming_duration_seconds",
     "sync_proxy_rules_last_timestamp_seconds", "sync_proxy_rules_last_queued_timestamp_seconds",
     "sync_proxy_rules_iptables_total", "sync_proxy_rules_iptables_restore_failures_total", "proxy_healthz_total",
-    "proxy_livez_total")}
+    "proxy_livez_total", "sync_proxy_rules_service_changes_total", "sync_proxy_rules_endpoint_changes_total")}
 
 
 @pytest.fixture
@@ -259,7 +259,7 @@ def test_a_load_balancer_sees_whether_the_node_has_endpoints(nft_agent: Agent, t
         program.wait(lambda: answer("http://127.0.0.1:10256/healthz")[0] == 503)
         assert answer("http://127.0.0.1:10256/livez")[0] == 200
         metrics = agent.node.exec("curl", "-s", "http://127.0.0.1:10249/metrics").splitlines()
-        assert {line.split()[2] for line in metrics if line.startswith("# TYPE ")} == METRICS
+        assert {line.split()[2] for line in metrics if line.startswith("# TYPE kubeproxy_")} == METRICS
         assert 'kubeproxy_proxy_healthz_total{code="503"} 1' in metrics
         # The number of rules is also known after an update that failed.
         agent.armed()

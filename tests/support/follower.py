@@ -12,6 +12,7 @@ import subprocess
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from http.client import HTTPResponse
 from pathlib import Path
 from typing import Any
 
@@ -19,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import loc
 
 from support.agent import Agent
 from support.cluster_api import HOST, Cluster, ClusterApi, cluster_api
+from support.node import Node
 
 _SECONDS = 60
 
@@ -83,6 +85,17 @@ class Follower:
         self.wait(is_current)
 
 
+def ask(one: Node, port: int, path: str, method: str = "GET", host: str = HOST) -> tuple[int, str]:
+    """Return status and body of a response on a node. The status is 0 if the port is closed."""
+    try:
+        with one.connect(host, port) as connection, HTTPResponse(connection) as response:
+            connection.sendall(f"{method} {path} HTTP/1.0\r\n\r\n".encode())
+            response.begin()
+            return response.status, response.fp.read().decode()
+    except ConnectionRefusedError:
+        return 0, ""
+
+
 def write_options(agent: Agent, certificates: Path, port: int = 6443, **options: Any) -> None:
     """Write the configuration of the program."""
     folder = agent.folder / "follow"
@@ -92,12 +105,12 @@ def write_options(agent: Agent, certificates: Path, port: int = 6443, **options:
         "token_file": str(certificates / "token"), "min_sync_period": 0.1, **options}))
 
 
-def apply_cluster(agent: Agent, objects: list[dict[str, Any]]) -> None:
+def apply_cluster(agent: Agent, objects: list[dict[str, Any]], **options: Any) -> None:
     """Apply the rules of a cluster, as a playbook does."""
     path = agent.folder.parent / "cluster.json"
     path.write_text(json.dumps({"kind": "List", "items": objects}))
     result = agent.node.module(cluster=str(path), remote_src=True, node_name="node-1", layout="1.36",
-                               backend=agent.node.backend, **agent.options)
+                               backend=agent.node.backend, **options, **agent.options)
     assert not result.get("failed"), result["msg"]
 
 

@@ -14,7 +14,8 @@ ROLLBACK_SNAPSHOT = Format("rollback snapshot", [version_1.rollback_snapshot])
 GUARD_RECORD = Format("guard record")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
 CACHED_RESULT = Format("cached result", [lambda _old: {}])
-FOLLOW_OPTIONS = Format("follow options")
+FOLLOW_OPTIONS = Format("follow options", [version_1.follow_options])
+FOLLOWED_OBJECTS = Format("followed objects")
 #: Files in /run.
 RUNTIME_RECORD = Format("runtime record")
 #: Snapshots on the controller, and their copies on nodes. Each version only adds kinds and fields.

@@ -52,6 +52,11 @@ def rollback_snapshot(old: Content) -> Content:
     return {"families": families, "applied": old["documents"], "nftables": {}}
 
 
+def follow_options(old: Content) -> Content:
+    """Convert the options of the role follow, which set no timeouts of connection tracking."""
+    return {"loss_confirmation_period": 60, "conntrack_timeouts": {}, **old}
+
+
 def plan(old: Content) -> Content:
     """Convert a plan.json, which identifies its input by the checksum of a cluster snapshot of version 1."""
     return {**old, "snapshot": {**old["snapshot"], "format": 1}}

@@ -94,8 +94,10 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
     ),
     "node/follow": (
         ("follow",),
-        ("updater", "store", "health_checks", "statistics"),
-        ("resources", "options", "schedule", "http_servers", "systemd"),
+        ("statistics",),
+        ("updater", "store", "health_checks", "followed"),
+        ("resources", "options", "schedule", "http_servers", "systemd", "garbage", "prometheus", "markers"),
+        ("http_messages", "conntrack_timeouts"),
     ),
     "node/healing": (
         ("heal",),

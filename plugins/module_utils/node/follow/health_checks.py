@@ -7,8 +7,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Callable, Mapping, Sequence
+from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.http_servers import HttpServers, Response
+from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.http_messages import Response
+from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.http_servers import HttpServers
 
 #: Namespace and name.
 Service = tuple[str, str]
@@ -17,35 +19,24 @@ Service = tuple[str, str]
 class HealthChecks:
     """Tells load balancers whether this node has endpoints, as kube-proxy does."""
 
-    def __init__(self, servers: HttpServers, is_healthy: Callable[[], bool], log: Callable[[str], None]) -> None:
+    def __init__(self, servers: HttpServers, is_healthy: Callable[[], bool]) -> None:
         self._servers = servers
         self._is_healthy = is_healthy
-        self._log = log
-        self._open: dict[tuple[Service, int, str], bool] = {}
+        self._open: set[tuple[Service, int, str]] = set()
         self._endpoints: dict[Service, int] = {}
 
     def update(self, services: Mapping[Service, tuple[int, int]], addresses: Sequence[str]) -> None:
         """Open and close servers. ``services``: port and number of local endpoints of each Service."""
         self._endpoints = {service: count for service, (_port, count) in services.items()}
         wanted = {(service, port, address) for service, (port, _count) in services.items() for address in addresses}
-        for key in self._open.keys() - wanted:
-            if self._open.pop(key):
-                self._servers.close(key[2], key[1])
-        for service, port, address in sorted(wanted):
-            if not self._open.get((service, port, address)):
-                self._open[service, port, address] = self._serve(service, port, address)
+        for _service, port, address in self._open - wanted:
+            self._servers.close(address, port)
+        for service, port, address in sorted(wanted - self._open):
+            self._servers.open(address, port, partial(self._respond, service),
+                               f"Service {'/'.join(service)}: the health check on port {port}")
+        self._open = wanted
 
-    def _serve(self, service: Service, port: int, address: str) -> bool:
-        """Return whether the server could be opened. The next update tries again."""
-        try:
-            self._servers.open(address, port, lambda _path: self._respond(service))
-        except OSError as error:
-            if (service, port, address) not in self._open:
-                self._log(f"Service {'/'.join(service)}: the health check on port {port} cannot be served: {error}")
-            return False
-        return True
-
-    def _respond(self, service: Service) -> Response:
+    def _respond(self, service: Service, _path: str) -> Response:
         count, healthy = self._endpoints.get(service, 0), self._is_healthy()
         body = json.dumps({"service": {"namespace": service[0], "name": service[1]}, "localEndpoints": count,
                            "serviceProxyHealthy": healthy}, indent="\t")

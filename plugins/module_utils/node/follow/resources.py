@@ -27,7 +27,7 @@ KINDS = {
     "floating_ip": ("WorkloadEndpoint", "Pod"),
     "service_loop_block": ("BGPConfiguration", "IPPool"),
 }
-#: A cluster with rules always has such objects, so a list without them is wrong.
+#: A cluster with rules always has such objects, so a list without them is held back.
 ESSENTIAL_KINDS = ("Service", "EndpointSlice", "IPPool")
 #: Updates do not wait for these kinds. A server may not know them, or the token may not be allowed to read them.
 OPTIONAL_KINDS = ("ServiceCIDR",)
@@ -56,6 +56,9 @@ def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:
                 resources["ServiceCIDR"] = Resource("ServiceCIDR", ("/apis/networking.k8s.io/v1/servicecidrs",))
         elif one.module == "floating_ip":
             kind = "WorkloadEndpoint" if _has_workload_endpoints(one.params) else "Pod"
+            if kind == "Pod" and one.params.get("enabled") is False:
+                # The module ignores them, so the node needs no right to read them.
+                continue
             resources[kind] = (Resource(kind, ("/apis/projectcalico.org/v3/workloadendpoints",)) if kind != "Pod"
                                else Resource(kind, ("/api/v1/pods",), field_selector=f"spec.nodeName={name}"))
         else:
@@ -65,12 +68,18 @@ def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:
     return list(resources.values())
 
 
+def own_node_name(configurations: Iterable[Configuration]) -> str:
+    """Return the name of this node, as the first module that follows the cluster has it; empty without one."""
+    return next((node_name_of(one.params.get("node_name")) for one in configurations
+                 if one.params is not None and follows_cluster(one)), "")
+
+
 def applied_objects(configurations: Sequence[Configuration], log: Callable[[str], None]) -> list[dict[str, Any]]:
-    """Return the essential objects that were applied last, to recognise an incomplete list."""
+    """Return the essential objects and the Nodes that were applied last, to recognise what a list lacks."""
     for one in configurations:
         if one.params is not None and follows_cluster(one) and one.module == "kube_nat_chains":
             try:
-                return [item for item in _read(one.params) if item["kind"] in ESSENTIAL_KINDS
+                return [item for item in _read(one.params) if item["kind"] in (*ESSENTIAL_KINDS, "Node")
                         and _PROXY_NAME not in (item["metadata"].get("labels") or ())]
             except (ValueError, KeyError, TypeError) as error:
                 log(f"warning: the cluster file that was applied last cannot be read: {error}")

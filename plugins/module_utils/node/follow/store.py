@@ -7,11 +7,13 @@ from __future__ import annotations
 
 import threading
 import time
+from collections import Counter
 from collections.abc import Callable, Iterable
 from datetime import datetime
-from typing import Any
+from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_item
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import ListRefused
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.resources import (
     ESSENTIAL_KINDS,
@@ -24,26 +26,44 @@ _TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
 ELIGIBLE = "nodeEligible"
 #: The cluster autoscaler sets this taint before it removes a node.
 _REMOVAL_TAINT = "ToBeDeletedByClusterAutoscaler"
+#: So many lists in a row must show a large loss before it is applied.
+_CONFIRMING_LISTS = 3
+
+#: The address type of an EndpointSlice, and when its change was caused, in seconds since 1970.
+Trigger = tuple[str, float]
+
+
+class Loss(NamedTuple):
+    """Lists in a row that lack too many objects: the monotonic time of the first one, and their number."""
+
+    since: float
+    lists: int
 
 
 class Store:
     """All objects, in one collection per kind. Threads that watch the API change them."""
 
-    def __init__(self, max_service_loss_percent: float, log: Callable[[str], None]) -> None:
+    def __init__(self, max_service_loss_percent: float, log: Callable[[str], None],
+                 loss_confirmation_period: float = 60) -> None:
         self.changed = threading.Condition()
         self.collections: dict[str, Collection] = {}
         self.max_service_loss_percent = max_service_loss_percent
+        self.loss_confirmation_period = loss_confirmation_period
         self.log = log
-        #: How many changes have arrived.
+        #: The name of this node's Node.
+        self.node_name = ""
+        #: How many changes have arrived, in all and by kind.
         self.changes = 0
+        self.changes_of: Counter[str] = Counter()
         #: When the first change since the last call of :meth:`take` arrived, and when its cause happened in the
         #: cluster, if that is known. In seconds since 1970.
         self._queued: float | None = None
-        self._trigger_times: list[float] = []
+        self._trigger_times: list[Trigger] = []
 
     def add(self, kind: str, known: Iterable[dict[str, Any]]) -> Collection:
         """Add a collection. ``known``: the objects that were applied before, to recognise an incomplete list."""
-        self.collections[kind] = Collection(self, kind, known)
+        # Other threads may be reading the dictionary.
+        self.collections = {**self.collections, kind: Collection(self, kind, known)}
         return self.collections[kind]
 
     @property
@@ -61,25 +81,31 @@ class Store:
 
     def is_node_eligible(self) -> bool:
         """Return whether load balancers should send new connections to this node."""
-        return "Node" not in self.collections or all(item.get(ELIGIBLE) for item in self.collections["Node"].items())
+        node = self.collections["Node"].own_node() if "Node" in self.collections else None
+        return node is None or bool(node.get(ELIGIBLE, True))
+
+    def held_back(self) -> list[str]:
+        """Return the kinds whose last list was not applied, because it lacks too many objects."""
+        return [kind for kind, one in self.collections.items() if one.loss]
 
     def problems(self) -> dict[str, tuple[float, str]]:
         """Return since when and why objects may be outdated, by kind. Optional kinds are only logged."""
-        return {kind: one.problem for kind, one in self.collections.items()
-                if one.problem and kind not in OPTIONAL_KINDS}
+        return {kind: problem for kind, one in self.collections.items()
+                if (problem := one.problem) and kind not in OPTIONAL_KINDS}
 
-    def take(self) -> tuple[Objects, list[float]]:
+    def take(self) -> tuple[Objects, list[Trigger]]:
         """Return all objects, and when the changes since the last call were triggered in the cluster."""
         with self.changed:
             times, self._trigger_times, self._queued = self._trigger_times, [], None
             return {kind: one.by_namespace() for kind, one in self.collections.items()}, times
 
-    def note_change(self, trigger_time: float | None = None) -> None:
+    def note_change(self, kind: str, trigger: Trigger | None = None) -> None:
         """Note that an object has changed. The caller holds the lock ``changed``."""
         self.changes += 1
+        self.changes_of[kind] += 1
         self._queued = self._queued or time.time()
-        if trigger_time is not None:
-            self._trigger_times.append(trigger_time)
+        if trigger is not None:
+            self._trigger_times.append(trigger)
         self.changed.notify_all()
 
 
@@ -91,6 +117,7 @@ class Collection:
         self.complete = kind in OPTIONAL_KINDS
         #: Since when and why the objects may be outdated.
         self.problem: tuple[float, str] | None = None
+        self.loss: Loss | None = None
         self._store = store
         self._kind = kind
         #: By namespace and name.
@@ -103,6 +130,10 @@ class Collection:
     def items(self) -> list[dict[str, Any]]:
         """Return all objects."""
         return [item for items in self._items.values() for item in items.values()]
+
+    def own_node(self) -> dict[str, Any] | None:
+        """Return this node's Node, if the collection has it."""
+        return self._items.get("", {}).get(self._store.node_name) if self._kind == "Node" else None
 
     def reduce(self, item: dict[str, Any]) -> dict[str, Any]:
         """Return the fields of an object that modules read, and the time of its change."""
@@ -119,10 +150,14 @@ class Collection:
         return {**reduced, _TRIGGER_TIME: trigger} if trigger else reduced
 
     def replace(self, items: list[dict[str, Any]]) -> None:
-        """Take a complete list. Raises ``ValueError`` if too many of the known objects are missing."""
+        """Take a complete list. Raises ``ListRefused`` if too many of the known objects are missing."""
         found = _by_name(_without_time(item) for item in items if item["kind"])
         with self._store.changed:
             self._check_loss(found)
+            node = self.own_node()
+            if node is not None and self._store.node_name not in found.get("", {}):
+                self._log_missing_node()
+                found.setdefault("", {})[self._store.node_name] = node
             if found != self._items or not self.complete:
                 for namespace, known in self._items.items():
                     # Unchanged objects stay identical, so that their rules are not computed again.
@@ -130,7 +165,7 @@ class Collection:
                     same.update({name: item for name, item in known.items() if same.get(name) == item})
                 self._items = found
                 self.complete = True
-                self._store.note_change()
+                self._store.note_change(self._kind)
 
     def update(self, item: dict[str, Any]) -> None:
         """Take an added or a changed object."""
@@ -142,15 +177,19 @@ class Collection:
             items = self._items.setdefault(namespace, {})
             if items.get(name) != reduced:
                 items[name] = reduced
-                self._store.note_change(_seconds(item.get(_TRIGGER_TIME)))
+                seconds = _seconds(item.get(_TRIGGER_TIME))
+                self._store.note_change(self._kind, (str(item.get("addressType")), seconds) if seconds else None)
 
     def delete(self, item: dict[str, Any]) -> None:
-        """Forget an object."""
+        """Forget an object, except this node's Node: without its addresses, all addresses would accept node ports."""
         namespace, name = _key(item)
+        if (self._kind, name) == ("Node", self._store.node_name):
+            self._log_missing_node()
+            return
         with self._store.changed:
             items = self._items.get(namespace, {})
             if items.pop(name, None) is not None:
-                self._store.note_change()
+                self._store.note_change(self._kind)
                 if not items:
                     del self._items[namespace]
 
@@ -163,17 +202,25 @@ class Collection:
             self._store.log(f"{self._kind}: {message}. {effect}" if message else f"{self._kind}: up to date again")
         self.problem = (self.problem[0] if self.problem else time.time(), message) if message else None
 
+    def _log_missing_node(self) -> None:
+        self._store.log(f"warning: Node {self._store.node_name} was deleted. Its last state stays in use")
+
     def _check_loss(self, found: dict[str, dict[str, dict[str, Any]]]) -> None:
         lost = sum(len(items.keys() - found.get(namespace, {}).keys()) for namespace, items in self._items.items())
-        if not lost:
-            return
         count = len(self.items())
-        percent = 100 * lost / count
-        limit = self._store.max_service_loss_percent
-        if self._kind in ESSENTIAL_KINDS and limit < 100 and (
-                not found or self._kind == "Service" and percent > limit):
-            raise ValueError(f"the list lacks {lost} of {count} known objects, so it is not applied. If "
-                             "they were really deleted, set max_service_loss_percent to 100 and restart")
+        limit, period = self._store.max_service_loss_percent, self._store.loss_confirmation_period
+        if lost and self._kind in ESSENTIAL_KINDS and limit < 100 and (
+                not found or self._kind == "Service" and 100 * lost / count > limit):
+            now = time.monotonic()
+            self.loss = Loss(self.loss.since, self.loss.lists + 1) if self.loss else Loss(now, 1)
+            remaining = self.loss.since + period - now
+            if remaining > 0 or self.loss.lists < _CONFIRMING_LISTS:
+                # The pause doubles, so that a single wrong list delays updates only briefly.
+                raise ListRefused(f"the list lacks {lost} of {count} known objects, so it is not applied until further "
+                                  f"lists have confirmed this for {period:g} s",
+                                  min(remaining, now - self.loss.since + 1, 30))
+            self._store.log(f"{self._kind}: {self.loss.lists} lists confirm the loss of {lost} of {count} objects")
+        self.loss = None
 
 
 def _by_name(items: Iterable[dict[str, Any]]) -> dict[str, dict[str, dict[str, Any]]]:

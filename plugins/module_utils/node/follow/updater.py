@@ -80,16 +80,17 @@ class ModuleUpdater:
         """Return whether nobody has changed the rules since the last update."""
         return self._known is not None and bool(self._fingerprints) and self._fingerprints == self._read_fingerprints()
 
-    def update(self, configuration: Configuration, objects: Objects, compare: bool) -> Updated | None:
+    def update(self, configuration: Configuration, objects: Objects | None, compare: bool) -> Updated | None:
         """Update the rules, if their input has changed since the last successful update. Otherwise return None.
 
         Raises ``NetfilterError`` and ``ValueError``; the rules stay as they are then.
 
+        ``objects``: None for those of the cluster file that was applied last.
         ``compare``: read all rules from the kernel, instead of relying on what the last update has left.
         """
         started = time.monotonic()
-        needed = ({kind: objects.get(kind, {}) for kind in KINDS[self._module]} if follows_cluster(configuration)
-                  else None)
+        needed = ({kind: objects.get(kind, {}) for kind in KINDS[self._module]}
+                  if objects is not None and follows_cluster(configuration) else None)
         new_input = configuration, needed, local_addresses()
         if not compare and self._input == new_input:
             return None

@@ -18,3 +18,7 @@ def test_each_module_can_be_followed() -> None:
     assert {one.kind for one in needed_resources(every)} == {
         "Service", "EndpointSlice", "Node", "IPPool", "Pod", "BGPConfiguration"}
     assert not follows_cluster(Configuration("calico_host_ips", {"cluster": "/nonexistent"}))
+
+
+def test_pods_are_not_watched_while_floating_ips_are_disabled() -> None:
+    assert needed_resources([Configuration("floating_ip", {"cluster": "/nonexistent", "enabled": False})]) == []

@@ -32,7 +32,7 @@ def test_changes_that_modules_do_not_read_are_ignored(store: Store) -> None:
     objects, times = store.take()
     (item,) = objects["EndpointSlice"]["default"]
     assert item["metadata"]["name"] == "web-a"
-    assert times == [1797501600.5]
+    assert times == [("IPv4", 1797501600.5)]
     one["metadata"]["annotations"] = {TRIGGER: "2026-12-17T10:00:09Z"}
     slices.update(slices.reduce(one))
     slices.delete(slices.reduce(endpoint_slice(name="other")))

@@ -1,0 +1,68 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The ports and sysctls of the program that follows a cluster. tests/lab compares them with kube-proxy's."""
+
+from __future__ import annotations
+
+import resource
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+from support.agent import Agent
+from support.builders import endpoint_slice, kubernetes_node, service
+from support.follower import ask, followed_cluster, follower
+
+CLUSTER = [kubernetes_node("node-1"), service(), endpoint_slice("10.244.1.5")]
+PORTS = {"healthz_bind_address": "0.0.0.0:10256", "metrics_bind_address": "127.0.0.1:10249"}
+
+
+@pytest.mark.slow
+def test_idle_connections_stop_neither_updates_nor_health_checks(nft_agent: Agent) -> None:
+    one, limits = nft_agent.node, resource.getrlimit(resource.RLIMIT_NOFILE)
+    with followed_cluster(nft_agent, CLUSTER, **PORTS) as api, follower(nft_agent) as program, ExitStack() as cleanup:
+        cleanup.callback(resource.setrlimit, resource.RLIMIT_NOFILE, limits)
+        resource.setrlimit(resource.RLIMIT_NOFILE, (limits[1], limits[1]))
+        resource.prlimit(program.process.pid, resource.RLIMIT_NOFILE, (1024, 1024))
+        program.wait(lambda: ask(one, 10256, "/healthz")[0])
+        idle = [cleanup.enter_context(one.connect("127.0.0.1", 10256)) for _number in range(1100)]
+        assert ask(one, 10256, "/healthz")[0] == 200
+        assert len(list(Path(f"/proc/{program.process.pid}/fd").iterdir())) < 300
+        api.put(endpoint_slice("10.244.9.9"))
+        program.wait_for_log("default/web:http")
+        assert "NOT updated" not in program.log
+        idle[-1].settimeout(60)
+        assert idle[-1].recv(1) == b""
+
+
+def test_all_methods_and_both_families_are_answered(nft_agent: Agent) -> None:
+    one = nft_agent.node
+    with followed_cluster(nft_agent, CLUSTER, **PORTS), follower(nft_agent) as program:
+        program.wait(lambda: ask(one, 10249, "/metrics")[0])
+        assert ask(one, 10256, "/healthz", "HEAD") == (200, "")
+        assert ask(one, 10256, "/healthz", "OPTIONS")[0] == 200
+        assert ask(one, 10256, "/livez", host="::1")[0] == 200
+        assert ask(one, 10256, "not a path")[0] == 400
+        assert ask(one, 10256, "/" * 100_000)[0] == 431
+        assert ask(one, 10249, "/proxyMode") == (200, "iptables")
+        assert 'sync_proxy_rules_duration_seconds_count{ip_family="IPv4"}' in ask(one, 10249, "/metrics")[1]
+
+
+def test_a_busy_port_is_opened_when_it_is_free(nft_agent: Agent) -> None:
+    with followed_cluster(nft_agent, CLUSTER, **PORTS), nft_agent.node.listen("0.0.0.0", 10256) as other, follower(
+            nft_agent) as program:
+        program.wait_for_log("10256 cannot be served")
+        other.close()
+        program.wait(lambda: ask(nft_agent.node, 10256, "/healthz")[0] == 200)
+
+
+def test_only_the_given_conntrack_timeouts_are_set(nft_agent: Agent) -> None:
+    def timeout(name: str) -> int:
+        return int(nft_agent.node.exec("sysctl", "-n", f"net.netfilter.nf_conntrack_tcp_timeout_{name}"))
+
+    with followed_cluster(nft_agent, CLUSTER, conntrack_timeouts={"tcp_established": 0, "tcp_close_wait": 3600}):
+        before = timeout("established")
+        with follower(nft_agent) as program:
+            program.wait(lambda: timeout("close_wait") == 3600)
+            assert timeout("established") == before
