@@ -16,6 +16,8 @@
         name: metal.nodenet.follow
       vars:
         follow_kubeconfig: "{{ api_directory }}/kubeconfig"
+        # Only the nodes reach the API server.
+        follow_check_credentials: false
         # Much shorter than the removal of all rules, so that it fails if the program still runs.
         follow_sync_period: 1
 

@@ -18,6 +18,10 @@ DOCUMENTATION:
       description: Name of the context. By default, the current one.
       type: str
       default: ""
+    token:
+      description: A token that is returned instead of all credentials of the context's user.
+      type: str
+      default: ""
 
 EXAMPLES: |
   - name: Show which API server a kubeconfig names

@@ -12,18 +12,22 @@ from __future__ import annotations
 import gzip
 import json
 import re
+from collections import defaultdict
 from pathlib import Path
 
+from ansible_collections.metal.nodenet.plugins.action.follow_configuration import configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import finding
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
+from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.followed import FollowedObjects
+from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import audit_data
 from support.builders import service
-from support.fleet import TOP
 from support.node import node
 from upgrade.record import record, stored_files
 
@@ -73,9 +77,12 @@ def current_formats(folder):
         **proxy_arguments(), **calico_arguments()}.items() if "choices" in spec)
     found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0] for one in keys(KEPT_FIELDS))
     found[formats.RUNTIME_RECORD.name].update(FlowSelector._fields)
-    template = (TOP / "roles/follow/templates/configuration.json.j2").read_text()
-    assert f"'version': {formats.FOLLOW_OPTIONS.version}," in template
-    found[formats.FOLLOW_OPTIONS.name].update(re.findall(r"'(\w+)':", template))
+    found[formats.FOLLOW_OPTIONS.name].update(configuration(defaultdict(str), defaultdict(str)))
+    (folder / "follow").mkdir()
+    followed = FollowedObjects(StateDir(str(folder)), print)
+    followed.note([Configuration("kube_nat_chains", {}, "0" * 64)], {"Service": {"default": [service()]}})
+    followed.save()
+    found[formats.FOLLOWED_OBJECTS.name].update(keys(json.loads((folder / "follow/followed.json").read_text())))
     return {f"{one.name} {one.version}": sorted(found[one.name])
             for one in vars(formats).values() if isinstance(one, formats.Format)}
 

@@ -33,11 +33,7 @@ items:
         verbs: [list, watch]
       # Only for the rules of Calico.
       - apiGroups: [crd.projectcalico.org, projectcalico.org]
-        resources: [ippools, bgpconfigurations, workloadendpoints]
-        verbs: [list, watch]
-      # Only for floating IPs.
-      - apiGroups: [""]
-        resources: [pods]
+        resources: [ippools, bgpconfigurations]
         verbs: [list, watch]
   - apiVersion: rbac.authorization.k8s.io/v1
     kind: ClusterRoleBinding
@@ -47,6 +43,30 @@ items:
       apiGroup: rbac.authorization.k8s.io
       kind: ClusterRole
       name: nodenet-follow
+    subjects:
+      - kind: ServiceAccount
+        name: nodenet-follow
+        namespace: kube-system
+  # Only for floating IPs. Pods can have secrets in their environment variables.
+  - apiVersion: rbac.authorization.k8s.io/v1
+    kind: ClusterRole
+    metadata:
+      name: nodenet-follow-floating-ips
+    rules:
+      - apiGroups: [""]
+        resources: [pods]
+        verbs: [list, watch]
+      - apiGroups: [projectcalico.org]
+        resources: [workloadendpoints]
+        verbs: [list, watch]
+  - apiVersion: rbac.authorization.k8s.io/v1
+    kind: ClusterRoleBinding
+    metadata:
+      name: nodenet-follow-floating-ips
+    roleRef:
+      apiGroup: rbac.authorization.k8s.io
+      kind: ClusterRole
+      name: nodenet-follow-floating-ips
     subjects:
       - kind: ServiceAccount
         name: nodenet-follow

@@ -17,15 +17,25 @@ argument_specs:
         default: present
       follow_kubeconfig:
         description:
-          - Path of a kubeconfig on the controller. It needs a token or a client certificate, which the nodes get. Use a
-            service account with the permissions in C(roles/follow/files/rbac.yml). By default, the environment variable
-            E(KUBECONFIG), or C(~/.kube/config).
+          - Path of a kubeconfig on the controller. Without O(follow_token), every node gets its token or its client
+            certificate and key. By default, the environment variable E(KUBECONFIG), or C(~/.kube/config).
         type: path
       follow_context:
         description:
           - Context in the kubeconfig. By default, the current one.
         type: str
         default: ""
+      follow_token:
+        description:
+          - The token that nodes get instead of the credentials in the kubeconfig. The playbook C(metal.nodenet.follow)
+            sets it to that of a service account that can only read.
+        type: str
+        default: ""
+      follow_check_credentials:
+        description:
+          - Ask the API server from the controller whether the credentials can write to the cluster, and warn if so.
+        type: bool
+        default: true
       follow_servers:
         description:
           - URLs of the API servers, such as V(https://192.0.2.1:6443). If one does not answer, the next one is used. By
@@ -45,13 +55,26 @@ argument_specs:
         default: 30
       follow_max_service_loss_percent:
         description:
-          - If a new list of the API server lacks more of the known Services, it is reported and not applied. V(100)
+          - If a new list of the API server lacks more of the known Services, it is reported and held back. V(100)
             accepts every list.
         type: float
         default: 50
+      follow_loss_confirmation_period:
+        description:
+          - Seconds after which a list that is held back is applied, if at least three lists in a row show the loss.
+        type: float
+        default: 60
+      follow_conntrack_timeouts:
+        description:
+          - Timeouts of connection tracking in seconds, with the keys C(tcp_established), C(tcp_close_wait), C(udp) and
+            C(udp_stream). A missing key or V(0) leaves a timeout as it is. kube-proxy sets the first two to V(86400)
+            and V(3600), and so does the playbook C(metal.nodenet.follow) by default.
+        type: dict
+        default: {}
       follow_healthz_bind_address:
         description:
           - Address for C(/healthz) and C(/livez), with the responses of kube-proxy. Empty to not serve them.
+            V(0.0.0.0) stands for all addresses of both families.
         type: str
         default: "0.0.0.0:10256"
       follow_metrics_bind_address:
@@ -71,6 +94,12 @@ argument_specs:
             Ansible uses on the node.
         type: str
         default: ""
+      follow_service_manager:
+        description:
+          - With V(none), the role installs no unit, and shows the command that your service manager must run.
+        type: str
+        choices: [systemd, none]
+        default: systemd
       follow_unit_dir:
         description:
           - Directory of the systemd unit.

@@ -51,3 +51,19 @@ def test_missing_files_and_contexts_are_named(tmp_path: Path) -> None:
         api_access(str(tmp_path / "missing"))
     with pytest.raises(AnsibleFilterError, match="there is no context 'other'"):
         api_access(_write(tmp_path), "other")
+
+
+@pytest.mark.parametrize("user", [{"exec": {"command": "aws"}}, {"client-key-data": "S0VZ", "token": "admin"}])
+def test_a_token_replaces_all_credentials(tmp_path: Path, user: dict[str, Any]) -> None:
+    found = api_access(_write(tmp_path, user=user), token="reader")
+    assert (found["token"], found["certificate"], found["key"]) == ("reader", "", "")
+
+
+@pytest.mark.parametrize("line", ['token: "hidden', "token: !!int hidden", "client-key: hidden",
+                                  "client-key-data: hidden"])
+def test_messages_have_no_credentials(tmp_path: Path, line: str) -> None:
+    path = Path(_write(tmp_path))
+    path.write_text(path.read_text().replace("token: secret", line))
+    with pytest.raises(AnsibleFilterError) as caught:
+        api_access(str(path))
+    assert "hidden" not in f"{caught.value} {caught.value.__context__}"

@@ -1,0 +1,54 @@
+---
+# Creates a service account that can only list and watch what nodes need, and installs the service of the role
+# metal.nodenet.follow with its token. Your own credentials stay on the controller. The service writes no rules until
+# kube-proxy has stopped and apply.yml has run.
+#
+#   ansible-playbook -i inventory.yml metal.nodenet.follow
+#
+# Variables: those of the role metal.nodenet.follow, and
+#
+#   nodenet_hosts                 hosts to change (default all)
+#   nodenet_follow_floating_ips   also grant the right to read Pods and WorkloadEndpoints (default false)
+#   follow_kubeconfig             kubeconfig that may create the account. With follow_context, it defaults to that of
+#                                 nodenet_cluster_api or of the inventory plugin metal.nodenet.cluster
+#   follow_token                  install this token, and create no account
+#   follow_conntrack_timeouts     default here: those of kube-proxy
+#   follow_state                  absent removes the service and its token from the nodes. The account stays
+- name: Follow the cluster
+  hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
+  gather_facts: false
+  become: true
+  vars:
+    fleet_api: "{{ nodenet_cluster_api | default(nodenet_inventory_cluster.api | default({})) or {} }}"
+  tasks:
+    - name: Stop if the inventory is empty
+      ansible.builtin.import_tasks: tasks/check_inventory.yml
+
+    - name: Select the cluster and the defaults
+      ansible.builtin.set_fact:
+        fleet_kubeconfig: >-
+          {{ follow_kubeconfig | default(fleet_api.kubeconfig | default(''))
+             or query('ansible.builtin.env', 'K8S_AUTH_KUBECONFIG', 'KUBECONFIG') | select | first
+             | default('~/.kube/config') }}
+        fleet_context: >-
+          {{ follow_context | default('' if follow_kubeconfig is defined else fleet_api.context
+             | default(lookup('ansible.builtin.env', 'K8S_AUTH_CONTEXT'), true)) }}
+        fleet_follow_dir: "{{ follow_state_dir | default(node_state_dir | default('/var/lib/nodenet')) }}"
+        fleet_timeouts: "{{ follow_conntrack_timeouts | default({'tcp_established': 86400, 'tcp_close_wait': 3600}) }}"
+        fleet_token: "{{ follow_token | default('') }}"
+      no_log: true
+
+    - name: Create the service account
+      ansible.builtin.include_tasks: tasks/follow_account.yml
+      when: follow_state | default('present') == 'present' and not fleet_token
+
+    - name: Install or remove the service
+      ansible.builtin.include_role:
+        name: metal.nodenet.follow
+      vars:
+        follow_kubeconfig: "{{ fleet_kubeconfig }}"
+        follow_context: "{{ fleet_context }}"
+        follow_state_dir: "{{ fleet_follow_dir }}"
+        follow_conntrack_timeouts: "{{ fleet_timeouts }}"
+        # Check mode creates no token. An empty one would select the credentials of the kubeconfig.
+        follow_token: "{{ fleet_token or fleet_secret.resources[0].data.token | default('') | b64decode or 'unset' }}"

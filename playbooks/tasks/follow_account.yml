@@ -1,0 +1,62 @@
+---
+# Creates the service account of the role follow, and reads its Secret into fleet_secret.
+
+- name: Check that a kubeconfig file names the cluster
+  ansible.builtin.assert:
+    that:
+      - fleet_kubeconfig is string
+      - follow_kubeconfig is defined or not fleet_api.host | default(lookup('ansible.builtin.env', 'K8S_AUTH_HOST'))
+    quiet: true
+    fail_msg: The cluster is not read with a kubeconfig file. Set follow_kubeconfig to the path of one
+
+# An empty extra variable would hide the account's token, and nodes would get the credentials of the kubeconfig.
+- name: Check that follow_token is not empty
+  ansible.builtin.assert:
+    that: follow_token is not defined
+    quiet: true
+    fail_msg: follow_token is empty. Set it to a token, or remove it to create a service account
+
+- name: Check the options before the cluster is changed
+  ansible.builtin.include_role:
+    name: metal.nodenet.follow
+    tasks_from: check
+  vars:
+    follow_kubeconfig: "{{ fleet_kubeconfig }}"
+    follow_context: "{{ fleet_context }}"
+    follow_token: unset
+    follow_check_credentials: false
+
+- name: Change the cluster from the controller
+  run_once: true
+  delegate_to: localhost
+  vars:
+    ansible_become: false
+    ansible_python_interpreter: "{{ ansible_playbook_python }}"
+    fleet_rbac: "{{ (lookup('ansible.builtin.file', playbook_dir ~ '/../roles/follow/files/rbac.yml') | from_yaml) }}"
+    fleet_objects: >-
+      {{ fleet_rbac['items'] if nodenet_follow_floating_ips | default(false) | bool
+         else fleet_rbac['items'] | selectattr('metadata.name', '==', 'nodenet-follow') }}
+  module_defaults:
+    group/kubernetes.core.k8s:
+      kubeconfig: "{{ fleet_kubeconfig | expanduser | realpath }}"
+      context: "{{ fleet_context | default(omit, true) }}"
+  block:
+    - name: Create the account and its rights
+      kubernetes.core.k8s:
+        definition: "{{ fleet_objects | rejectattr('kind', '==', 'Secret') }}"
+
+    - name: Create the Secret nodenet-follow in kube-system
+      kubernetes.core.k8s:
+        definition: "{{ fleet_objects | selectattr('kind', '==', 'Secret') }}"
+      no_log: true
+
+    - name: Wait until the controller manager has written the token
+      kubernetes.core.k8s_info:
+        kind: Secret
+        namespace: kube-system
+        name: nodenet-follow
+      register: fleet_secret
+      until: ansible_check_mode or fleet_secret.resources[0].data.token is defined
+      retries: 30
+      delay: 2
+      no_log: true

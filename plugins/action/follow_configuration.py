@@ -1,0 +1,83 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Action plugin ``follow_configuration``. It runs on the controller and does not connect to the host of the task."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from typing import Any
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.filter.api_access import api_access
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError, without_credentials
+from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.options import parse_options, split_address
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import FOLLOW_OPTIONS
+from ansible_collections.metal.nodenet.plugins.modules.follow_configuration import DOCUMENTATION
+from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.rights import write_rights
+
+#: File names on the node, by key of the filter api_access.
+_FILES = {"ca": "ca.crt", "token": "token", "certificate": "client.crt", "key": "client.key"}
+_ADDRESSES = ("healthz_bind_address", "metrics_bind_address")
+_SETTINGS = ("min_sync_period", "sync_period", "max_service_loss_percent", "loss_confirmation_period",
+             "conntrack_timeouts", *_ADDRESSES)
+_SUBJECT = "role follow"
+
+display = Display()
+
+
+class ActionModule(ActionBase):
+    """Check the options and credentials of the role follow, and return the configuration of a node."""
+
+    TRANSFERS_FILES = False
+    _requires_connection = False
+    _supports_check_mode = True
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Return the module's result."""
+        super().run(tmp, task_vars)
+        _result, arguments = self.validate_argument_spec(argument_spec=documented_arguments(DOCUMENTATION))
+        options = json.loads(json.dumps(arguments))
+        access = api_access(options["kubeconfig"], options["context"], options["token"])
+        content = configuration(options, access)
+        _check(content)
+        if options["check_credentials"]:
+            _warn_about_rights(access, "follow_token" if options["token"] else options["kubeconfig"])
+        return {"changed": False, "configuration": content, "files": _FILES}
+
+
+def configuration(options: Mapping[str, Any], access: Mapping[str, str]) -> dict[str, Any]:
+    """Return the content of configuration.json. It names the files with credentials, and contains none."""
+    return FOLLOW_OPTIONS.stamp({
+        "servers": [without_credentials(url) for url in options["servers"] or [access["server"]]],
+        "server_name": access["server_name"], **{name: options[name] for name in _SETTINGS},
+        **{f"{key}_file": f"{options['directory']}/{name}" if access[key] else "" for key, name in _FILES.items()}})
+
+
+def _check(content: Mapping[str, Any]) -> None:
+    try:
+        parse_options(content, _SUBJECT)
+    except StateError as error:
+        raise AnsibleActionFail(str(error)) from None
+    for name in filter(content.get, _ADDRESSES):
+        try:
+            split_address(content[name])
+        except ValueError as error:
+            raise AnsibleActionFail(f"{_SUBJECT}: {name}: {error}") from None
+
+
+def _warn_about_rights(access: Mapping[str, str], source: str) -> None:
+    advice = "The playbook metal.nodenet.follow installs a token that can only read."
+    try:
+        rights = write_rights(access)
+    except ApiError as error:
+        display.warning(f"The rights of the credentials in {source} could not be checked: {error}. {advice}")
+        return
+    if rights:
+        display.warning(f"The credentials in {source} CAN WRITE TO THE CLUSTER, for example: {', '.join(rights[:3])}. "
+                        f"Every node gets them, so root on one node can do the same. {advice}")

@@ -1,0 +1,28 @@
+---
+- name: Check that systemd is running
+  ansible.builtin.assert:
+    that: ansible_facts.service_mgr == 'systemd'
+    quiet: true
+    fail_msg: >-
+      The configuration was written, but the service manager is {{ ansible_facts.service_mgr }} and not systemd. Set
+      follow_service_manager to none, and have your service manager run: {{ follow_command }}
+
+- name: Write the systemd unit
+  ansible.builtin.template:
+    src: nodenet-follow.service.j2
+    dest: "{{ follow_unit_dir }}/nodenet-follow.service"
+    owner: root
+    group: root
+    mode: "0644"
+  register: follow_unit
+
+# Check mode does not write the unit, so it cannot enable a new one.
+- name: Enable and start the program
+  ansible.builtin.systemd_service:
+    name: nodenet-follow.service
+    enabled: true
+    state: >-
+      {{ 'restarted' if follow_new_agent is changed or follow_configuration is changed or follow_unit is changed
+         else 'started' }}
+    daemon_reload: "{{ follow_unit is changed }}"
+  when: not ansible_check_mode or follow_unit is not changed

@@ -1,0 +1,50 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The role follow on a node without systemd. The scenario follow tests it with systemd."""
+
+from __future__ import annotations
+
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+from support.agent import Agent
+from support.builders import endpoint_slice, kubernetes_node, service
+from support.cluster_api import TOKEN, cluster_api, create_certificates
+from support.follower import apply_cluster, follower
+from support.playbooks import PlaybookRun, run_plays
+
+pytestmark = pytest.mark.slow
+
+
+def run_role(agent: Agent, folder: Path, **variables: Any) -> PlaybookRun:
+    """Run the role. Its controller is outside of the node's namespace, so it does not ask the API."""
+    return run_plays(folder, [{"hosts": "nodes", "roles": ["metal.nodenet.follow"]}], {"node1": agent.node}, "-vvv",
+                     "--diff", follow_kubeconfig=str(folder / "pki/kubeconfig"), follow_check_credentials=False,
+                     follow_state_dir=str(agent.folder), follow_unit_dir=str(folder),
+                     ansible_facts={"service_mgr": "runit", "python": {"executable": sys.executable}}, **variables)
+
+
+def test_without_systemd_the_suggested_command_works(nft_agent: Agent, tmp_path: Path) -> None:
+    objects = [kubernetes_node("node-1"), service(), endpoint_slice("10.244.1.5")]
+    apply_cluster(nft_agent, objects)
+    with cluster_api(nft_agent.node, tmp_path / "pki") as api:
+        api.put(*objects, endpoint_slice("10.244.9.9"))
+        run = run_role(nft_agent, tmp_path).failed(f"--state-dir {nft_agent.folder} follow")
+        assert TOKEN not in run.text
+        with follower(nft_agent) as program:
+            program.wait_for_log("default/web:http")
+
+
+@pytest.mark.parametrize(("variables", "message"), [
+    ({"follow_conntrack_timeouts": {"udp": "1h"}}, "role follow: conntrack_timeouts.udp: '1h' is not a number"),
+    ({"follow_healthz_bind_address": "0.0.0.0"}, "role follow: healthz_bind_address: '0.0.0.0' is not an address"),
+    ({"follow_servers": ["http://me:hidden@192.0.2.1"]}, "role follow: servers: 'http://192.0.2.1' is not a URL"),
+])
+def test_invalid_options_are_refused_first(nft_agent: Agent, tmp_path: Path, variables: dict[str, Any],
+                                           message: str) -> None:
+    create_certificates(tmp_path / "pki")
+    run_role(nft_agent, tmp_path, **variables).failed(message)
+    assert not nft_agent.folder.exists()
