@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import shutil
+import signal
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -52,6 +53,17 @@ def kube_proxy(one: Node, proxy: Proxy, folder: Path, node_name: str, **configur
 
     The block begins when kube-proxy has written rules. ``configuration``: fields of KubeProxyConfiguration.
     """
+    with start_kube_proxy(one, proxy, folder, node_name, **configuration):
+        end = time.monotonic() + _SECONDS
+        while one.status("bash", "-c", _HAS_SYNCED):
+            assert time.monotonic() < end, (folder / "log").read_text()[-5000:]
+            time.sleep(0.1)
+        yield
+
+
+@contextmanager
+def start_kube_proxy(one: Node, proxy: Proxy, folder: Path, node_name: str, **configuration: Any) -> Iterator[None]:
+    """Do the same without waiting for the rules. The tools that kube-proxy has started end with it."""
     (folder / "config.json").write_text(json.dumps({
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration", "mode": proxy.mode,
         "hostnameOverride": node_name,
@@ -63,12 +75,12 @@ def kube_proxy(one: Node, proxy: Proxy, folder: Path, node_name: str, **configur
         **configuration}))
     command = [str(binary("kube-proxy", proxy.version)), f"--config={folder / 'config.json'}"]
     environment = {**os.environ, "PATH": f"{backend_tools(one.backend, folder)}:{os.environ['PATH']}"}
-    with open(folder / "log", "a", encoding="utf-8") as log, process(one, command, stderr=log, env=environment):
-        end = time.monotonic() + _SECONDS
-        while one.status("bash", "-c", _HAS_SYNCED):
-            assert time.monotonic() < end, (folder / "log").read_text()[-5000:]
-            time.sleep(0.1)
-        yield
+    with open(folder / "log", "a", encoding="utf-8") as log, process(
+            one, command, stderr=log, env=environment, process_group=0) as program:
+        try:
+            yield
+        finally:
+            os.killpg(program.pid, signal.SIGKILL)
 
 
 def backend_tools(backend: str, folder: Path) -> Path:
