@@ -303,7 +303,7 @@ def test_a_module_waits_for_all_its_objects(nft_agent: Agent, tmp_path: Path) ->
                 program.wait_for_log("BGPConfiguration: ")
                 del api.errors[path]
                 program.wait_for_log("BGPConfiguration: up to date again")
-            program.wait(lambda: nft_agent.status()["follow"])
+            program.wait(lambda: (nft_agent.status()["follow"] or {}).get("waiting_for") == [])
             assert "service_loop_block" not in program.log
     assert rules(nft_agent) == before
 

@@ -69,13 +69,14 @@ except OSError:
 
 _CONTINUOUS_CLIENT = """
 import signal, socket, sys, time
-address, port, pause = sys.argv[1], int(sys.argv[2]), float(sys.argv[3])
+address, port, pause, seconds = sys.argv[1], int(sys.argv[2]), float(sys.argv[3]), float(sys.argv[4])
 stop, succeeded, errors = [], 0, []
 signal.signal(signal.SIGTERM, lambda *_: stop.append(1))
 print("ready", flush=True)
 while not stop:
     try:
         with socket.create_connection((address, port), timeout=1) as connection:
+            connection.settimeout(seconds)
             if not connection.recv(100):
                 raise OSError("connected, but received no reply")
             succeeded += 1
@@ -121,13 +122,13 @@ class ContinuousClient:
     """A client that opens one TCP connection after the other until :meth:`stop`, and counts failures.
 
     ``pause``: seconds between two connections. Without it, the client uses the same source ports again after some
-    seconds, and then a few connections fail.
+    seconds, and then a few connections fail. ``seconds``: how long the server may take to reply once it is connected.
     """
 
-    def __init__(self, node: Node, address: str, port: int, pause: float = 0) -> None:
+    def __init__(self, node: Node, address: str, port: int, pause: float = 0, seconds: float = 1) -> None:
         self._process = subprocess.Popen(
             ["ip", "netns", "exec", node.name, sys.executable, "-c", _CONTINUOUS_CLIENT, address, str(port),
-             str(pause)], stdout=subprocess.PIPE, text=True)
+             str(pause), str(seconds)], stdout=subprocess.PIPE, text=True)
         assert self._process.stdout is not None
         assert self._process.stdout.readline() == "ready\n"
 

@@ -1,0 +1,134 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Runs the commands of docs/follow.md from kube-proxy to follow and back, while endpoints change and clients connect.
+
+The lab has neither a kubelet nor systemd, so the test starts and stops the programs in their place.
+"""
+
+from __future__ import annotations
+
+import base64
+import re
+import shlex
+from contextlib import ExitStack
+
+import pytest
+from lab import readme
+from lab.cluster import Lab
+from lab.network import NUMBERS, node_address
+from lab.waiting import wait_until
+from support.follower import ask
+from support.node import Node
+from support.playbooks import PlaybookRun
+from support.traffic import ContinuousClient
+
+_PAGE = (readme.TOP / "docs/follow.md").read_text(encoding="utf-8")
+_FOLDER = "/var/lib/nodenet/follow"
+_TIMEOUTS = [f"net.netfilter.nf_conntrack_tcp_timeout_{name}" for name in ("established", "close_wait")]
+_REQUESTS = [(10256, "/healthz", "HEAD"), (10256, "/livez", "OPTIONS"), (10256, "*", "OPTIONS"), (10256, "/", "GET"),
+             (10256, "/healthz", "GET", "::1"), (10249, "/healthz", "GET")]
+
+
+def _steps(heading: str) -> list[str]:
+    """Return the blocks of commands in a section, for all nodes of the lab instead of node1."""
+    section = _PAGE.partition(f"\n## {heading}\n")[2].split("\n## ")[0].replace("\\\n", "")
+    section = section.replace("node node1", "node node1 node2 node3").replace("--limit node1", "--limit nodes")
+    return re.findall(r"```\n(.*?)```", section.replace(
+        "-i inventory.yml", f"-i {readme.INVENTORY_FILE} --user {readme.USER} -e @lab.yml"), re.DOTALL)
+
+
+def _run(lab: Lab, step: str, *options: str) -> str:
+    runs = (lab.ctl.run(*shlex.split(line), *options) for line in step.strip().splitlines())
+    return "".join(PlaybookRun(done.returncode, done.stdout, done.stderr).ok().text for done in runs)
+
+
+def _behaviour(one: Node) -> list[object]:
+    return [*(ask(one, *request)[0] for request in _REQUESTS), ask(one, 10249, "/proxyMode"),
+            one.exec("sysctl", *_TIMEOUTS)]
+
+
+def _labels(one: Node) -> dict[str, list[str]]:
+    """Return the names of each metric's labels."""
+    samples = re.findall(r"^(kubeproxy_\w+)(\S*) ", ask(one, 10249, "/metrics")[1], re.MULTILINE)
+    return {name: re.findall(r"(\w+)=", labels) for name, labels in samples}
+
+
+def _move_web1(lab: Lab, server: int) -> None:
+    lab.set_endpoints("web1", f"10.244.{server}.10")
+    for number in NUMBERS:
+        lab.wait_for_reply(f"server{server}", f"pod{number}", "10.96.0.81", 80)
+
+
+def _check_credentials(lab: Lab, output: str) -> None:
+    encoded = lab.api.request("GET", "/api/v1/namespaces/kube-system/secrets/nodenet-follow")["data"]["token"]
+    token = base64.b64decode(encoded).decode()
+    assert not [text for text in (encoded, token, "PRIVATE KEY", "CAN WRITE", "not be checked") if text in output]
+    for node in lab.nodes.values():
+        assert node.exec("cat", *(f"{_FOLDER}/{name}" for name in ("token", "client.crt", "client.key"))) == token
+        assert node.exec("find", _FOLDER, "-perm", "/077") == ""
+    assert lab.ctl.run("kubectl", "auth", "can-i", "list", "pods",
+                       "--as=system:serviceaccount:kube-system:nodenet-follow").stdout == "no\n"
+
+
+@pytest.mark.timeout(1800)
+def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
+    install, stop_proxy, apply = _steps("From kube-proxy to follow")
+    start_proxy, remove, delete_account = _steps("Back to kube-proxy")
+    # The nodes cannot install packages.
+    lab.ctl.write("lab.yml", "{follow_service_manager: none, node_prerequisites: false, ansible_pipelining: true}")
+    expected = {name: (_behaviour(node.network), _labels(node.network)) for name, node in lab.nodes.items()}
+    with lab.churn(2), ExitStack() as cleanup:
+        clients = [cleanup.enter_context(ContinuousClient(lab.network[host], address, port, 0.1, seconds=9))
+                   for number in NUMBERS for host, address, port in (
+                       (f"pod{number}", "10.96.0.81", 80), ("client", node_address(number), 30081))]
+        output = _run(lab, install, "-vvv", "--diff")
+        _check_credentials(lab, output)
+        command = re.findall(r"Start or restart: (/.* follow)", output)[0].split()
+        pids = {name: node.start("follow", *command) for name, node in lab.nodes.items()}
+
+        _run(lab, stop_proxy)
+        for name, proxy in lab.proxies.items():
+            proxy.stop()
+            lab.exec(name, "sysctl", *(f"{one}=600" for one in _TIMEOUTS))
+        _run(lab, apply)
+        _move_web1(lab, 2)
+        for name, (behaviour, labels) in expected.items():
+            one = lab.network[name]
+            wait_until(lambda one=one, behaviour=behaviour: _behaviour(one) == behaviour, f"{name} has {behaviour}")
+            ours = {metric: names for metric, names in _labels(one).items() if metric in labels}
+            assert len(ours) >= 9 and ours == {metric: labels[metric] for metric in ours}
+            assert "forbidden" not in (lab.ctl.folder / f"{name}-follow.log").read_text()
+
+        _run(lab, start_proxy)
+        for proxy in lab.proxies.values():
+            proxy.start()
+        _move_web1(lab, 3)
+        for name, pid in pids.items():
+            lab.exec(name, "kill", pid)
+        wait_until(lambda: not any(lab.nodes[name].is_running(pid) for name, pid in pids.items()), "follow has ended")
+        _run(lab, remove)
+        _run(lab, delete_account)
+        _move_web1(lab, 1)
+        results = [client.stop() for client in clients]
+    print(results)
+    assert all(succeeded and not failed for succeeded, failed, _errors in results)
+    assert all(node.run("test", "-e", "/var/lib/nodenet").returncode for node in lab.nodes.values())
+    wait_until(lambda: all(ask(node.network, 10256, "/healthz")[0] == 200 for node in lab.nodes.values()),
+               "kube-proxy has its port again")
+
+
+def test_credentials_that_can_write_get_a_warning(lab: Lab) -> None:
+    lab.kubectl("create", "role", "writer", "--verb=delete", "--resource=configmaps")
+    lab.kubectl("create", "rolebinding", "writer", "--role=writer", "--serviceaccount=default:default")
+    token = lab.kubectl("create", "token", "default").strip()
+    lab.ctl.write("host_vars/node2.yml", f"follow_token: {token}")
+    lab.ctl.write("check.yml", "- {hosts: 'node1,node2', gather_facts: false,\n"
+                               "   tasks: [include_role: {name: metal.nodenet.follow, tasks_from: check}]}")
+    try:
+        run = lab.playbook("check.yml", "--check", "-vvv").ok()
+    finally:
+        lab.exec("ctl", "rm", "host_vars/node2.yml")
+    assert ".kube/config CAN WRITE TO THE CLUSTER, for example: create nodes" in run.flat
+    assert "follow_token CAN WRITE TO THE CLUSTER, for example: delete configmaps" in run.flat
+    assert token not in run.text
