@@ -76,7 +76,10 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
     install, stop_proxy, apply = _steps("From kube-proxy to follow")
     start_proxy, remove, delete_account = _steps("Back to kube-proxy")
     # The nodes cannot install packages.
-    lab.ctl.write("lab.yml", "{follow_service_manager: none, node_prerequisites: false, ansible_pipelining: true}")
+    lab.ctl.write("lab.yml", "{follow_service_manager: none, node_prerequisites: false, ansible_pipelining: true,"
+                             " nodenet_serial: 3}")
+    # Its mode is not that of the ConfigMap.
+    lab.ctl.write("host_vars/node3.yml", "kube_nat_mode: nftables")
     expected = {name: (_behaviour(node.network), _labels(node.network)) for name, node in lab.nodes.items()}
     with lab.churn(2), ExitStack() as cleanup:
         clients = [cleanup.enter_context(ContinuousClient(lab.network[host], address, port, 0.1, seconds=9))
