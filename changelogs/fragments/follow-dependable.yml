@@ -22,4 +22,5 @@ bugfixes:
     role follow - leaves an API server that hangs or answers 429 or 5xx, obeys ``Retry-After``, and backs off if a watch
     keeps failing.
   - role follow - repairs a flush before the first list, keeps its deleted Node, and ignores the taints of other Nodes.
+  - role follow - in iptables mode, memory no longer grows with each changed endpoint.
   - role follow - writes the configuration also on a node without systemd.
