@@ -135,3 +135,10 @@ def test_credentials_that_can_write_get_a_warning(lab: Lab) -> None:
     assert ".kube/config CAN WRITE TO THE CLUSTER, for example: create nodes" in run.flat
     assert "follow_token CAN WRITE TO THE CLUSTER, for example: delete configmaps" in run.flat
     assert token not in run.text
+
+
+def test_check_mode_creates_neither_an_account_nor_files(lab: Lab) -> None:
+    assert lab.playbook("follow", "--check", "--limit=node1", follow_service_manager="none",
+                        ansible_pipelining=True).ok().changed()
+    assert "nodenet-follow" not in lab.kubectl("-n", "kube-system", "get", "serviceaccounts,clusterroles")
+    assert lab.nodes["node1"].run("test", "-e", _FOLDER).returncode
