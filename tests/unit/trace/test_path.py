@@ -117,8 +117,7 @@ def test_rules_without_effect_divide_packets_only_if_steps_are_recorded() -> Non
     rules = rule_set(filter={"INPUT": ["-m limit --limit 5/min -j LOG", "-s 203.0.113.0/24", "-m owner --uid-owner 0"]})
     everything = packets_of(_CLIENT)._replace(source=ANY)
     assert len(trace(rules, everything)) == 1
-    # Unknown conditions of such rules never do.
-    assert len(trace(rules, everything, record=True)) == 2
+    assert len(trace(rules, everything, record=True)) == 8
 
 
 @pytest.mark.parametrize(("rules", "mark"), [

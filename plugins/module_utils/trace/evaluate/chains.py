@@ -76,7 +76,7 @@ class Walk:
                     raise TraceLimitError(f"{MOST_COMPARISONS} comparisons with rules")
                 waiting: list[Branch] = []
                 for branch in active:
-                    for verdict in _without_idle_assumptions(branch, rule.run(branch)):
+                    for verdict in _without_idle_assumptions(branch, rule.run(branch), self._all_steps):
                         if verdict.name in (JUMP, GOTO) and verdict.detail not in table.chains:
                             verdict = verdict._replace(name=UNKNOWN)
                         if branch.steps is not None and (self._all_steps or verdict.name != NO_MATCH):
@@ -101,10 +101,14 @@ class Walk:
         return [one.branch for one in found if one.name == returning]
 
 
-def _without_idle_assumptions(branch: Branch, verdicts: list[Verdict]) -> list[Verdict]:
-    """Keep packets together if a rule leaves them as they are, whatever its unknown conditions say."""
+def _without_idle_assumptions(branch: Branch, verdicts: list[Verdict], all_steps: bool) -> list[Verdict]:
+    """Keep packets together if a rule leaves them as they are, whatever its unknown conditions say.
+
+    With ``all_steps``, packets that match stay apart, because their steps differ.
+    """
+    idle = (NO_MATCH,) if all_steps else (CONTINUE, NO_MATCH)
     if len(verdicts) > 1 and all(
-            one.name in (CONTINUE, NO_MATCH) and one.branch.assumptions != branch.assumptions
+            one.name in idle and one.branch.assumptions != branch.assumptions
             and state_of(one.branch) == state_of(branch) for one in verdicts):
         return [verdicts[-1]._replace(branch=branch)]
     return verdicts
