@@ -5,19 +5,20 @@
 
 from __future__ import annotations
 
-import re
 from pathlib import Path
 
 import pytest
 import yaml
+from jinja2 import Environment
 
 _ROLE = Path(__file__).parents[3] / "roles" / "prerequisites"
 
 
-@pytest.mark.parametrize("path", sorted((_ROLE / "vars").iterdir()), ids=lambda path: path.stem)
+@pytest.mark.parametrize("path", sorted((_ROLE / "vars").glob("[A-Z]*.yml")), ids=lambda path: path.stem)
 def test_each_distribution_has_a_package_for_each_command(path: Path) -> None:
-    tasks = (_ROLE / "tasks" / "packages.yml").read_text(encoding="utf-8")
-    commands = re.findall(r"for command in (.+); do", tasks)[0].split()
+    template = yaml.safe_load((_ROLE / "vars/main.yml").read_text(encoding="utf-8"))["prerequisites_commands"]
+    environment = Environment()
+    environment.filters["bool"] = bool
+    commands = environment.from_string(template).render(prerequisites_iptables=True, prerequisites_nftables=True)
     packages = yaml.safe_load(path.read_text(encoding="utf-8"))["prerequisites_family_packages"]
-    assert list(packages)[:len(commands)] == commands
-    assert set(packages) - set(commands) <= {"xt_comment.ko"}
+    assert set(packages) - {"xt_comment.ko"} == set(commands.split())
