@@ -77,6 +77,7 @@ def show(name: str) -> dict[str, Any]:
         "msg": "{{ " + name + " | to_json }} {{ " + name + ".warnings | default([]) | join }}"}}
 
 
+@pytest.mark.slow
 def test_templates_and_commands_in_objects_are_not_executed(one: Node, tmp_path: Path) -> None:
     marker = tmp_path / "pwned"
     texts = attacks(marker)

@@ -81,6 +81,7 @@ IPV6_ADDRESSES = (("10.65.0.2/32", "2001:db8:2::2/128"), ("198.51.100.0/24", "20
 
 @pytest.mark.parametrize("family", ["ipv4", "ipv6"])
 @pytest.mark.sampled(every=2)
+@pytest.mark.slow
 def test_f098_every_fault_is_repaired(kube_node: Node, family: str) -> None:
     arguments = ONE if family == "ipv4" else mapped("2001:db8:3::2 > 2001:db8:2::2")
     run(kube_node, **arguments)

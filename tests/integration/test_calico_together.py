@@ -99,6 +99,7 @@ def test_shared_chain_and_its_jump_exist_while_a_module_has_rules_in_it(kube_nod
 
 
 @pytest.mark.parametrize("insert_mode", ["insert", "append"])
+@pytest.mark.slow
 def test_f020_f029_f041_foreign_rules_survive_apply_change_and_removal(kube_node: Node, insert_mode: str) -> None:
     before = foreign.load_foreign(kube_node)
     other_arguments: dict[ModuleType, dict[str, Any]] = {

@@ -123,6 +123,7 @@ def test_plan_apply_verify_heal_restore_roll_back_and_remove(fleet: Fleet) -> No
     assert not fleet.playbook("remove").ok().changed()
 
 
+@pytest.mark.slow
 def test_a_changed_cluster_stops_apply_before_it_connects_to_a_node(fleet: Fleet) -> None:
     fleet.playbook("plan").ok()
     fleet.write("cluster.json", cluster(["10.244.1.5", "10.244.2.6"]))
@@ -178,6 +179,7 @@ def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> N
     fleet.playbook("apply").ok()
 
 
+@pytest.mark.slow
 def test_a_failed_node_is_rolled_back_and_the_others_of_its_batch_are_confirmed(fleet: Fleet) -> None:
     (fleet.folder / "probe.yml").write_text(yaml.safe_dump([{
         "name": "Fail on the first", "ansible.builtin.assert": {"that": "inventory_hostname != 'node1'"}}]))

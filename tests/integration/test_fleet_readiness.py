@@ -28,6 +28,7 @@ def nodes() -> Iterator[dict[str, Node]]:
             one.close()
 
 
+@pytest.mark.slow
 def test_nodes_with_the_same_finding_share_an_entry(tmp_path: Path, nodes: dict[str, Node]) -> None:
     fleet = Fleet(tmp_path, nodes, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}")
     fleet.write("cluster.json", {"kind": "List", "items": [

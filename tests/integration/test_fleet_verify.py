@@ -93,6 +93,7 @@ def test_the_table_names_services_and_causes(fleet: Fleet) -> None:
         "              kube_nat_masquerade_bit: 14 is set, but the rules on the node use",
         "                20",
         "              changed: KUBE-FORWARD, KUBE-MARK-MASQ, KUBE-POSTROUTING",
+        "note: node[1-5]: delivery is not checked, because no ipv4 route leads to pods",
         f"{fleet.folder}/cluster.json was written " + table(run)[-2].partition(" was written ")[2],
         "5 nodes: 2 ok, 3 differ",
     ]

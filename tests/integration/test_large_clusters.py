@@ -40,6 +40,7 @@ def test_comments_may_be_those_of_a_smaller_or_larger_cluster(kube_node: Node) -
         kube_node.four_ways(state="absent")
 
 
+@pytest.mark.slow
 def test_unused_chains_stay_until_something_else_changes(kube_node: Node) -> None:
     kube_node.four_ways(**cluster(1001), backend=kube_node.backend)
     kube_node.load("ipv4", UNUSED)

@@ -78,7 +78,7 @@ def test_an_iptables_rule_of_another_program_counts(nft_node: Node) -> None:
 
 def test_a_foreign_rule_in_the_table_that_cannot_be_evaluated(nft_node: Node) -> None:
     _run(nft_node, "10.244.1.5")
-    nft_node.exec("nft", "add rule ip kube-proxy cluster-ips-check ip ttl 3 drop")
+    nft_node.exec("nft", "add rule ip kube-proxy cluster-ips-check meta l4proto tcp tcp dport set 81")
     traffic = _traffic(_run(nft_node, "10.244.1.5", check=True))
     assert list(traffic["effects"]) == ["delivered"]
     assert {one["before"][0]["result"] for one in traffic["changes"]} == {"unknown"}

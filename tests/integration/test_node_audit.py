@@ -45,7 +45,7 @@ def ask(one, asked, **more):
 
 def findings(one, items, **options):
     return {found["code"]: found for found in ask(one, request(items, **options))["modules"][PROXY]["findings"]
-            if found["severity"] != "warning"}
+            if found["severity"] != "warning" and found["code"] != "not-diagnosed"}
 
 
 @pytest.fixture

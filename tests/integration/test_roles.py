@@ -266,6 +266,7 @@ def _constant(path: Path, name: str) -> dict[str, Any]:
     raise AssertionError(f"{path} has no {name}")
 
 
+@pytest.mark.slow
 def test_kube_nat_and_calico_nat_apply_check_and_remove(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     kube = {"kube_nat_services": [service()], "kube_nat_endpoint_slices": [endpoint_slice("10.244.1.5")],

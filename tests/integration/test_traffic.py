@@ -82,7 +82,7 @@ def test_pools_that_are_no_longer_masqueraded(kube_node: Node) -> None:
 def test_too_many_conditions_that_cannot_be_evaluated(nft_node: Node) -> None:
     run(nft_node, "10.244.1.5")
     rules = "".join(f"-A FORWARD -m length --length {length} -j MARK --set-xmark 0x{length:x}/0xff\n"
-                    for length in range(100, 120))
+                    for length in range(100, 109))
     nft_node.load("ipv4", f"*filter\n{rules}COMMIT\n")
     result = run(nft_node, "10.244.2.7", check=True)
     assert "traffic" not in result

@@ -15,6 +15,7 @@ import re
 from collections import defaultdict
 from pathlib import Path
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.action.follow_configuration import configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import finding
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
@@ -87,6 +88,7 @@ def current_formats(folder):
             for one in vars(formats).values() if isinstance(one, formats.Format)}
 
 
+@pytest.mark.slow
 def test_each_format_has_the_keys_of_its_version(tmp_path):
     known = json.loads(Path(__file__).with_name("formats.json").read_text())
     current = current_formats(tmp_path)

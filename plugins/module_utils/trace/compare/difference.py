@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.affected import (
     AffectedDestinations,
@@ -39,6 +40,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 
 #: Each destination takes a few milliseconds.
 MOST_DESTINATIONS = 200
+#: Each assumption doubles the classes of packets, and the time grows with their square.
+_MOST_ASSUMPTIONS = 8
 _NEW = single(STATES["NEW"])
 
 
@@ -83,6 +86,10 @@ def compare_destination(before: RuleSet, after: RuleSet, destination: Destinatio
 def _compare(before: RuleSet, after: RuleSet, destination: Destination, from_node: bool) -> Iterator[TrafficChange]:
     for packets in _sent_packets(before, destination, from_node):
         old, new = (list(ways_of(trace(rules, packets, from_node))) for rules in (before, after))
+        most = max((one.who.assumptions for one in (*old, *new)), key=len, default=frozenset())
+        if len(most) > _MOST_ASSUMPTIONS:
+            raise NetfilterError(f"packets meet more than {_MOST_ASSUMPTIONS} conditions that cannot be evaluated, "
+                                 f"such as {min(most)[0]}")
         for who in divide(PacketClass(packets), [*old, *new]):
             change = TrafficChange(destination.rule, from_node, who, shares(who, old), shares(who, new))
             if change.before != change.after:
