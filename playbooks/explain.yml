@@ -13,7 +13,7 @@
 #   nodenet_via        the node whose node port is used, or at which packets from outside arrive
 #   nodenet_connect    whether to open one real connection from the source's network namespace (default false)
 #   nodenet_max_nodes  how many nodes are read at most (default 10)
-#   nodenet_saves      a directory with saved rules, as in verify.yml. No node is accessed
+#   nodenet_saves      saved states of the nodes, as in verify.yml. No node is accessed
 - name: Explain a connection
   hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
   gather_facts: false

@@ -14,8 +14,8 @@
 #                          service are right if they match a state that it had in this time. With 0, or with a file as
 #                          the source, nodes are compared with one state of the cluster
 #   node_calico_nat        whether to compare Calico's rules. By default, if the cluster has Calico
-#   nodenet_saves          a directory with files such as node-1.iptables-save and node-1.ip6tables-save. They are
-#                          compared instead of the rules of the nodes, which are not accessed
+#   nodenet_saves          an archive of collect.yml, a support bundle, or a directory with files such as
+#                          node-1.iptables-save. The nodes are not accessed then. See docs/files.md
 - name: Read the cluster
   hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
   gather_facts: false
@@ -24,7 +24,8 @@
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
-    fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 and not nodenet_saves | default('') }}"
+    fleet_of_saves: "{{ nodenet_saves | default('') is truthy }}"
+    fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 and not fleet_of_saves }}"
   tasks:
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml

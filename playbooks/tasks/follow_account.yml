@@ -26,6 +26,13 @@
     follow_token: unset
     follow_check_credentials: false
 
+- name: Read the kubeconfig as kubectl does
+  metal.nodenet.change_step:
+    step: connect
+  run_once: true
+  register: fleet_connection
+  no_log: true
+
 - name: Change the cluster from the controller
   run_once: true
   delegate_to: localhost
@@ -37,9 +44,7 @@
       {{ fleet_rbac['items'] if nodenet_follow_floating_ips | default(false) | bool
          else fleet_rbac['items'] | selectattr('metadata.name', '==', 'nodenet-follow') }}
   module_defaults:
-    group/kubernetes.core.k8s:
-      kubeconfig: "{{ fleet_kubeconfig | expanduser | realpath }}"
-      context: "{{ fleet_context | default(omit, true) }}"
+    group/kubernetes.core.k8s: "{{ fleet_connection.options }}"
   block:
     - name: Create the account and its rights
       kubernetes.core.k8s:

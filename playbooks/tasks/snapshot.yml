@@ -6,9 +6,11 @@
     api: "{{ fleet_source.api | default(omit) }}"
     select: "{{ fleet_source.select | default(omit) }}"
     record_changes: "{{ fleet_record_changes | default(false) }}"
-    dest: "{{ fleet_dir }}/snapshots"
-    allow_empty: "{{ nodenet_allow_empty | default(omit) }}"
-    max_service_loss_percent: "{{ nodenet_max_service_loss_percent | default(omit) }}"
+    # A support bundle may lack objects. It must not become the state that the next apply is compared with.
+    dest: "{{ fleet_dir }}/snapshots{{ '-of-saves' if fleet_of_saves | default(false) else '' }}"
+    allow_empty: "{{ nodenet_allow_empty | default(fleet_of_saves | default(omit, true)) }}"
+    max_service_loss_percent: >-
+      {{ nodenet_max_service_loss_percent | default(100 if fleet_of_saves | default(false) else omit) }}
     service_cidrs: "{{ nodenet_service_cidrs | default(omit) }}"
     node_networks: "{{ nodenet_node_networks | default(omit) }}"
     overlaps: "{{ nodenet_overlaps | default(omit) }}"

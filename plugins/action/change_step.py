@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import secrets
 from collections.abc import Callable
 from datetime import datetime, timezone
@@ -23,6 +24,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.enforce import EnforcedPlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import probe_steps
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import read_context
+from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError, read_results
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of, results_folder
@@ -32,7 +35,7 @@ _ARGUMENTS = documented_arguments(DOCUMENTATION)
 
 
 class ActionModule(ActionBase):
-    """Make the decisions of the playbooks apply, rollback and remove."""
+    """Make the decisions of the playbooks apply, rollback, remove and follow."""
 
     TRANSFERS_FILES = False
     _requires_connection = False
@@ -46,13 +49,21 @@ class ActionModule(ActionBase):
         steps: dict[str, Callable[[], dict[str, Any]]] = {
             "check_variables": dict, "start": self._start, "check_input": self._check_input,
             "check_nodes": self._check_nodes, "decide": self._decide, "applied": self._applied,
-            "rolled_back": self._rolled_back, "removed": self._completed}
+            "rolled_back": self._rolled_back, "removed": self._completed, "connect": self._connect}
         if step not in steps:
             raise AnsibleActionFail(f"step: {step!r} is not one of {', '.join(steps)}")
         try:
             return {"changed": False, **steps[step]()}
         except (ClusterFileError, ReportError, StateError, OSError, ValueError) as error:
             raise AnsibleActionFail(str(error)) from None
+
+    def _connect(self) -> dict[str, Any]:
+        """Return options for the modules of kubernetes.core, with a kubeconfig that lasts for this run."""
+        options = read_context(self._value("fleet_kubeconfig"), self._value("fleet_context")).options()
+        # As an option, each of its words would be a secret that Ansible masks, also inside the token in a result.
+        path = str(results_folder("kubeconfig"))
+        write_private(path, json.dumps(options["kubeconfig"], default=str).encode())
+        return {"options": {**options, "kubeconfig": path}}
 
     def _start(self) -> dict[str, Any]:
         batch, hosts = self._value("ansible_play_batch"), self._value("ansible_play_hosts_all")

@@ -14,11 +14,12 @@ from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import STATE, AuditRequest, pack
 from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot, explain_step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import has_members
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import no_garbage_collection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import answer_of, format_answer
@@ -54,7 +55,7 @@ class ActionModule(ActionBase):
                 progress = Progress.load(options["question"]) if options["question"] else self._start(options)
                 result = self._read(progress, options["read"]) if options["read"] else self._follow(progress)
                 progress.save()
-        except (ClusterFileError, ValueError, OSError) as error:
+        except (NetfilterError, ValueError, OSError) as error:
             # Do not log the cause, which can contain secrets.
             raise AnsibleActionFail(naming_variables(self._task, self._variables)(str(error))) from None
         return {"changed": False, **result}
@@ -64,8 +65,8 @@ class ActionModule(ActionBase):
         saves, connect = options["saves"], options["connect"]
         if options["max_nodes"] < 1:
             raise ValueError(f"max_nodes: {options['max_nodes']} is not a positive number")
-        if saves and not os.path.isdir(saves):
-            raise ValueError(f"saves: {short_repr(saves)} is not a directory")
+        if saves and not has_members(saves):
+            raise ValueError(f"saves: {short_repr(saves)} is not a directory or an archive")
         if saves and connect:
             raise ValueError("connect: a real connection needs the node, which is not accessed with saved files")
         items, notes = self._objects(names, options["cluster"])

@@ -14,6 +14,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, CACHE_SUFFIX
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
@@ -127,5 +128,5 @@ def _with_traffic_in_diff(result: dict[str, Any]) -> dict[str, Any]:
     lines = [change["text"] for change in traffic["changes"]] or ["no change for connections"]
     more = traffic["count"] - len(traffic["changes"])
     lines += [f"{more} more changes"] * (more > 0) + ["more destinations were not compared"] * (not traffic["complete"])
-    text = "".join(f"# {line}\n" for line in lines)
+    text = "".join(f"# {printable(line)}\n" for line in lines)
     return {**result, "diff": [{"prepared": f"# What changes for connections:\n{text}"}, *result["diff"]]}

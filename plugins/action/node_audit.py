@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import shor
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import (
+    BOTH,
     AuditRequest,
     audit_node,
     pack,
@@ -30,10 +31,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit impo
 )
 from ansible_collections.metal.nodenet.plugins.modules.node_audit import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.busy import audit_with_changes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.busy import audit_collected, audit_with_changes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import (
+    Collected,
+    read_collected,
+    services_digest,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import KUBE_PROXY, RoleVariables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import no_garbage_collection
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.collect import keep_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items, no_garbage_collection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
@@ -61,7 +69,8 @@ class ActionModule(ActionBase):
         try:
             super().run(tmp, task_vars)
             with no_garbage_collection():
-                result = self._audit(self.validate_argument_spec(argument_spec=_ARGUMENTS)[1], host)
+                result = self._audit(self.validate_argument_spec(
+                    argument_spec=_ARGUMENTS, mutually_exclusive=[("saves", "collect")])[1], host)
         except AnsibleConnectionFailure as error:
             result = {"failed": True, "verdict": FAILED, "msg": f"{UNREACHABLE}: {error.message}", "unreachable": True}
         except (AnsibleError, NetfilterError, ValueError) as error:
@@ -76,7 +85,7 @@ class ActionModule(ActionBase):
         return result
 
     def _audit(self, arguments: dict[str, Any], host: str) -> dict[str, Any]:
-        snapshot, given = arguments["snapshot"], arguments["modules"]
+        given = arguments["modules"]
         if arguments["tolerance"] < 0:
             raise ValueError(f"tolerance: {arguments['tolerance']} is negative. Use a number of seconds")
         roles = RoleVariables(self._variable, self._task.get_variable_manager().extra_vars)
@@ -90,13 +99,8 @@ class ActionModule(ActionBase):
                 sources[name] = self._add_module(request, name, values)
             except ValueError as error:
                 results[name] = public_result(name, {"failed": True, "msg": str(error), "warnings": []})
-        if arguments["saves"]:
-            results.update(audit_node(request)["modules"])
-        elif snapshot.get("changes") and not any(one["saves"] or one["remote_src"] for one in request.modules.values()):
-            results.update(audit_with_changes(request, self._ask, ChangeLog(snapshot["changes"]),
-                                              arguments["tolerance"]))
-        else:
-            results.update(self._ask(request)["modules"])
+        if request.modules:
+            results.update(_audit_saved(request) if arguments["saves"] else self._audit_node(request, arguments, host))
         for name, source in sources.items():
             if source and results[name].get("traffic"):
                 name_endpoints(results[name]["traffic"], source.pod_names)
@@ -106,6 +110,19 @@ class ActionModule(ActionBase):
         findings = dict.fromkeys(Finding.from_json(one) for result in results.values() for one in result["findings"])
         return {"changed": False, "verdict": verdict_of(findings), "findings": [one.to_json() for one in findings],
                 "modules": json.loads(json.dumps(results))}
+
+    def _audit_node(self, request: AuditRequest, arguments: dict[str, Any], host: str) -> dict[str, Any]:
+        changes, collected = arguments["snapshot"].get("changes"), Collected() if arguments["collect"] else None
+        if changes and not any(one["saves"] or one["remote_src"] for one in request.modules.values()):
+            results = audit_with_changes(request, self._ask, ChangeLog(changes), arguments["tolerance"], collected)
+        else:
+            response = self._ask(request._replace(wanted=BOTH) if collected else request)
+            results, collected = response["modules"], collected and Collected([response["state"]], [0])
+        if collected:
+            if collected.changes:
+                collected.services = services_digest(load_items(arguments["snapshot"]["path"]))
+            keep_node(host, next(iter(request.modules.values()))["node_name"] or host, collected)
+        return results
 
     def _options(self, arguments: dict[str, Any], roles: RoleVariables, host: str) -> dict[str, dict[str, Any]]:
         """Return the options of each module that is compared."""
@@ -122,10 +139,12 @@ class ActionModule(ActionBase):
             other_inputs = {one for group in ARGUMENTS[name].get("mutually_exclusive", ()) for one in group}
             if not found["cluster"] or found.keys() & (other_inputs - {"cluster"}):
                 del found["cluster"]
+            is_collected = False
             if arguments["saves"]:
-                found["saves"] = os.path.join(os.path.realpath(arguments["saves"]), found.get("node_name") or host)
-            # Saved files do not contain the node's addresses.
-            if name != "calico_host_ips" or not found.get("saves") or found.get("addresses"):
+                saved = find_node(os.path.realpath(arguments["saves"]), str(found.get("node_name") or host))
+                found["saves"], is_collected = saved.path, bool(saved.collected)
+            # Other saved files do not contain the node's addresses.
+            if name != "calico_host_ips" or not found.get("saves") or found.get("addresses") or is_collected:
                 options[name] = found
         return options
 
@@ -157,3 +176,12 @@ class ActionModule(ActionBase):
             return self._templar.template(self._variables[name]) if name in self._variables else None
         except AnsibleValueOmittedError:
             return None
+
+
+def _audit_saved(request: AuditRequest) -> dict[str, Any]:
+    saved = {one["saves"]: find_node(*os.path.split(one["saves"])) for one in request.modules.values()}
+    for file in filter(None, (one.collected for one in saved.values())):
+        # It has everything, so the modules treat it like the node.
+        modules = {name: {**params, "saves": None} for name, params in request.modules.items()}
+        return audit_collected(request._replace(modules=modules), read_collected(file))
+    return dict(audit_node(request, lambda path: saved[path].state())["modules"])

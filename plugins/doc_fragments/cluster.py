@@ -19,8 +19,9 @@ options:
       - A file can contain several documents, such as JSON lines. It can also be the output of C(kubectl get --watch),
         of which only the last state of each object counts. Deleted objects are recognised only with the option
         C(--output-watch-events) of kubectl.
-      - In a directory, such as a support bundle, all files are read whose names end with C(.json), C(.jsonl),
-        C(.ndjson), C(.yaml) or C(.yml), also with C(.gz). Files without objects of the cluster are ignored.
+      - In a directory or in a tar or zip archive, all files are read whose names end with C(.json), C(.jsonl),
+        C(.ndjson), C(.yaml), C(.yml) or C(.txt), also with C(.gz). A warning names files without objects of the
+        cluster. An empty JSON or YAML file is an error. Support bundles are recognised, see C(docs/files.md).
       - If several files have different states of an object, the task fails.
       - The same files can serve all modules. Each module reads the kinds that it needs.
       - The files are on the controller. Ansible removes the fields that no module reads, and copies the result to each

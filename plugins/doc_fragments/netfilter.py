@@ -113,7 +113,7 @@ options:
       - The common path of the node's files without their suffixes. With V(/tmp/bundle/node-1), the module reads
         C(/tmp/bundle/node-1.iptables-save), C(/tmp/bundle/node-1.ip6tables-save) and C(/tmp/bundle/node-1.ipset-save).
         They contain the output of the commands C(iptables-save), C(ip6tables-save) and C(ipset save). Packet counters
-        are ignored.
+        are ignored. C(docs/files.md) lists other names and forms that are accepted.
       - In nftables mode, it reads C(/tmp/bundle/node-1.nft) with the output of C(nft list ruleset).
       - IPv6 is skipped, with a warning, if its file is missing or empty. A module that manages IP sets reports
         RV(not_compared) if their file is missing.

@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY, ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
@@ -16,10 +17,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 
 def route_localnet(layout: str, nodeport_addresses: Sequence[str] = (), localhost_nodeports: bool = True) -> bool:
     """Return whether kube-proxy enables the sysctl ``net.ipv4.conf.all.route_localnet`` for these options."""
+    try:
+        layout = layout_of(layout)
+    except ValueError as error:
+        raise AnsibleFilterError(f"route_localnet: {error}") from None
     if layout == "auto":
         layout = list(PROXY_VERSIONS)[-1]
-    if layout not in PROXY_VERSIONS:
-        raise AnsibleFilterError(f"route_localnet: {layout!r} is not one of {', '.join(PROXY_VERSIONS)}")
     if list(nodeport_addresses) == [PRIMARY]:
         return False
     version = PROXY_VERSIONS[layout]

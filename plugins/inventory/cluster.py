@@ -37,7 +37,7 @@ options:
     choices: [metal.nodenet.cluster]
   cluster:
     description:
-      - Paths of files and directories with the objects of the cluster, such as the output of
+      - Paths of files, directories and archives with the objects of the cluster, such as the output of
         C(kubectl get nodes,services,endpointslices -A -o yaml). O(metal.nodenet.kube_nat_chains#module:cluster)
         describes the formats.
       - Relative paths start at the directory of the source file. The same applies to O(kubeconfig).
@@ -116,8 +116,11 @@ from ansible.plugins.inventory import BaseInventoryPlugin, Cacheable, Constructa
 from ansible.utils.path import unfrackpath
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import missing_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import saved_nodes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import split_paths
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.nodes import (
     describe_nodes,
     group_names,
@@ -165,7 +168,8 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
             raise ClusterFileError(f"{one_line(unknown[0])} is not an option of the inventory plugin {self.NAME}")
         options = {name: str(self.get_option(name)) for name in ("kubeconfig", "context") if self.get_option(name)}
         if "kubeconfig" in options:
-            options["kubeconfig"] = _existing("kubeconfig", options["kubeconfig"], path)
+            options["kubeconfig"] = os.pathsep.join(_existing("kubeconfig", one, path)
+                                                    for one in split_paths(options["kubeconfig"]))
         cluster = self.get_option("cluster")
         if not cluster:
             return {"api": options}
@@ -233,7 +237,12 @@ def _existing(option: str, given: str, source_file: str) -> str:
 
 def _read_nodes(source: Mapping[str, Any]) -> list[dict[str, Any]]:
     if "file" in source:
-        return describe_nodes(", ".join(source["file"]), load_cluster(source["file"]))
+        items = load_cluster(source["file"])
+        if missing_kinds(items, ["Node"]):
+            # Some support bundles have only the files of a node.
+            items = [{"kind": "Node", "metadata": {"name": name}} for path in source["file"]
+                     for name in saved_nodes(path)]
+        return describe_nodes(", ".join(source["file"]), items)
     try:
         return describe_nodes(*read_api(["Node"], _PAGE_SIZE, _TIMEOUT, [], **source["api"]))
     except ClusterFileError as error:

@@ -87,14 +87,13 @@ options:
     default: auto
   layout:
     description:
-      - The kube-proxy version whose rules the module creates.
+      - The kube-proxy version whose rules the module creates, from V(1.24) to V(1.38). It can be written as
+        C(kubectl get nodes) shows it, such as V(v1.30.2+k3s1).
       - A minor version stands for its newest patch release. V(1.33.0-5) stands for 1.33.0 to 1.33.5, which have other
         base chains in nftables mode.
       - With V(auto), the module detects it. If nothing on the node or in the cluster tells the version, it is the
         newest one.
     type: str
-    choices: [auto, '1.24', '1.25', '1.26', '1.27', '1.28', '1.29', '1.30', '1.31', '1.32', '1.33.0-5', '1.33',
-              '1.34', '1.35', '1.36', '1.37', '1.38']
     default: auto
   detect_local:
     description:

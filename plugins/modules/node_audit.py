@@ -36,8 +36,14 @@ options:
     type: dict
   saves:
     description:
-      - A directory on the controller with the saved rules of nodes. They are compared, and the node is not accessed.
+      - A directory, support bundle or archive of C(metal.nodenet.collect) on the controller. The saved state of the
+        node is compared, and the node is not accessed.
     type: path
+  collect:
+    description:
+      - Keep the state of the node on the controller, for M(metal.nodenet.collect_archive) in the same run.
+    type: bool
+    default: false
   tolerance:
     description:
       - Seconds that a node may need to apply a change of the cluster.
@@ -78,7 +84,7 @@ EXAMPLES = r"""
 
 RETURN = r"""
 verdict:
-  description: One of V(ok), V(differs), V(not compared) and V(failed).
+  description: One of V(ok), V(differs), V(broken), V(not compared) and V(failed).
   returned: always
   type: str
 findings:
@@ -111,6 +117,7 @@ def main() -> None:
         "snapshot": {"type": "dict", "default": {}},
         "modules": {"type": "dict"},
         "saves": {"type": "path"},
+        "collect": {"type": "bool", "default": False},
         "tolerance": {"type": "int", "default": 10},
         # It is too large for the node's log.
         "request": {"type": "str", "no_log": True},

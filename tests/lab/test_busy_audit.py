@@ -87,3 +87,17 @@ def test_causes_are_named_among_the_changes(lab):
         lab.exec("node2", "iptables", "-w", "-D", *cut)
         for proxy in lab.proxies.values():
             proxy.start()
+
+
+def test_a_collected_archive_gives_the_same_findings(lab):
+    def findings():
+        return [(one["code"], one["nodes"], one["subject"])
+                for one in json.loads((lab.home / ".nodenet/verify.json").read_text())["findings"]]
+
+    lab.exec("node3", "nft", "delete element ip kube-proxy service-ips { 10.96.0.81 . tcp . 80 }")
+    with lab.churn(20, 30):
+        assert "3 nodes: 2 ok, 1 differ" in lab.playbook("collect", nodenet_recheck_delay=5).ok().stdout
+    expected, path = findings(), ".nodenet/collected.tar.gz"
+    lab.proxies["node3"].start()
+    lab.playbook("verify", nodenet_saves=path, nodenet_cluster_file=path).failed("3 nodes: 2 ok, 1 differ")
+    assert findings() == expected

@@ -41,6 +41,8 @@ class ApiServer:
         self.faults: dict[str, list[int | str | None]] = {}
         #: Path, limit and continue token of each request for a list.
         self.requests: list[tuple[str, str, str]] = []
+        #: The headers of the last request.
+        self.headers: Any = None
         self.host = ""
 
     def respond(self, path: str, query: dict[str, list[str]]) -> tuple[int, bytes, str]:
@@ -107,7 +109,7 @@ def api_server(lists: dict[str, tuple[str, str, list[dict[str, Any]]]],
         protocol_version = "HTTP/1.1"
 
         def do_GET(self) -> None:
-            url = urlsplit(self.path)
+            url, server.headers = urlsplit(self.path), self.headers
             path = url.path.rstrip("/")
             refusal, message = _refusal(self.headers.get("Authorization"), self.connection)
             if refusal == 401 or (refusal and path not in _DISCOVERY):

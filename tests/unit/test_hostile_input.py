@@ -11,7 +11,6 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster import file as cluster_file
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError, flatten_lists
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError, parse_items, read_file
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
@@ -26,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops import chains as service_loops
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import read_cidrs
+from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import node_name_warnings
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import read_cluster
@@ -176,7 +176,7 @@ def test_a_duplicate_among_many_keys_is_found_quickly(tmp_path: Path) -> None:
 
 
 def test_the_size_of_decompressed_data_is_limited(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(cluster_file, "_MAX_BYTES", 1000)
+    monkeypatch.setattr(limits, "FILE_BYTES", 1000)
     whole = b'{"kind": "List", "items": []}'
     for data, fits in ((whole + b" " * (1000 - len(whole)), True), (whole + b" " * (1001 - len(whole)), False)):
         for packed in (gzip.compress(data), gzip.compress(data[:10]) + gzip.compress(data[10:]) + b"\0\0"):

@@ -21,11 +21,18 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings impor
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link, Route
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import LogEntry
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import Collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import audit_data
 from support.builders import service
@@ -75,7 +82,8 @@ def current_formats(folder):
         found[kind.name].add(f"file: {path.parent.name}/{re.sub('[0-9a-f]{64}', 'SHA256', path.name)}")
     # An agent cannot restore a configuration with a value that it does not know.
     found[formats.LAST_APPLIED.name].update(f"{name}: {' '.join(spec['choices'])}" for name, spec in {
-        **proxy_arguments(), **calico_arguments()}.items() if "choices" in spec)
+        **proxy_arguments(), **calico_arguments(), "layout": {"choices": ["auto", *PROXY_VERSIONS]}}.items()
+        if "choices" in spec)
     found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0] for one in keys(KEPT_FIELDS))
     found[formats.RUNTIME_RECORD.name].update(FlowSelector._fields)
     found[formats.FOLLOW_OPTIONS.name].update(configuration(defaultdict(str), defaultdict(str)))
@@ -84,6 +92,8 @@ def current_formats(folder):
     followed.note([Configuration("kube_nat_chains", {}, "0" * 64)], {"Service": {"default": [service()]}})
     followed.save()
     found[formats.FOLLOWED_OBJECTS.name].update(keys(json.loads((folder / "follow/followed.json").read_text())))
+    found[formats.COLLECTED_NODE.name].update([*vars(Collected()), *LogEntry._fields, *Link._fields, *Route._fields,
+                                               *CurrentSet._fields, *keys(capture(NodeState()))])
     return {f"{one.name} {one.version}": sorted(found[one.name])
             for one in vars(formats).values() if isinstance(one, formats.Format)}
 

@@ -15,6 +15,8 @@ import subprocess
 from pathlib import Path
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import CODES
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.node.cli import _parser
 from support.fleet import TOP
 
@@ -25,7 +27,8 @@ def options(prefix, entries):
     for name, entry in (entries or {}).items():
         for alias in (name, *entry.get("aliases", ())):
             yield prefix + alias
-            yield from (f"{prefix}{alias} accepts {choice}" for choice in entry.get("choices") or ())
+            yield from (f"{prefix}{alias} accepts {choice}" for choice in entry.get("choices") or (
+                map(layout_of, ["auto", *PROXY_VERSIONS]) if name.endswith("layout") and "default" in entry else ()))
             if entry.get("default") is not None:
                 yield f"{prefix}{alias} defaults to {json.dumps(entry['default'])}"
         yield from (f"{prefix}{name} variable {one['name']}" for one in entry.get("vars", ()))

@@ -14,9 +14,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import MOST_ROUTES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.saved_files import legacy_advice
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import legacy_advice
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
@@ -64,15 +64,17 @@ def missing_parts(node: NodeState, rules: RuleSet) -> Iterator[str]:
     """Yield a note for each part of a node that a trace needs and does not know."""
     texts = []
     with suppress(BackendError):
-        for dump in node.dumps(rules.family).values():
-            texts.append(dump.text)
-            yield from filter(None, [legacy_advice(dump, rules.family)] if not node.network() else ())
+        dumps = list(node.dumps(rules.family).values())
+        texts = [dump.text for dump in dumps]
+        if len(dumps) == 1 and not node.network():
+            yield from filter(None, [legacy_advice(dumps[0], rules.family)])
     if "kube-ipvs0" in node.interfaces() or any("--match-set KUBE-CLUSTER-IP " in text or
                                                 "--match-set KUBE-6-CLUSTER-IP " in text for text in texts):
         yield "kube-proxy is in IPVS mode. IPVS picks the endpoint after these rules, and is not evaluated"
     sets = {name for text in texts for name in re.findall(r"--match-set (\S+)", text) if not rules.find_set(name)}
     if sets:
         yield f"These ipsets are unknown without the output of ipset save: {one_line(', '.join(sorted(sets)))}"
+    yield from node.warnings
     if not node.network():
         parts = {"routes, sysctls and flows": True, "iptables rules": not texts,
                  "nftables tables": not node.all_tables(),

@@ -38,7 +38,7 @@ def diagnose(found: Detection, cluster: Cluster, context: RunContext, changing: 
              if one.get("kind") == "IPPool" and isinstance(one.get("spec"), dict)
              and "Workload" in (one["spec"].get("allowedUses") or ["Workload"])]
     addresses = [*options.local_addresses, *options.node_ips.values()]
-    findings = list(capacity_findings(node.network().get("sysctls", {})))
+    findings = list(sysctl_findings(node))
     for family in (one for one in context.families() if cluster.ports[one]):
         try:
             rules, notes = read_all_rules(node, family, addresses)
@@ -48,6 +48,15 @@ def diagnose(found: Detection, cluster: Cluster, context: RunContext, changing: 
         except NetfilterError as error:
             findings.append(finding("not-diagnosed", "", f"{family}: {error}"))
     return list(merge_subjects(findings).values())
+
+
+def sysctl_findings(node: NodeState) -> Iterator[Finding]:
+    """Yield the findings about sysctls that no trace evaluates. Without routes, a trace evaluates none."""
+    yield from capacity_findings(node.network().get("sysctls") or {
+        name: node.sysctl(name) for name in ("net.netfilter.nf_conntrack_count", "net.netfilter.nf_conntrack_max")})
+    if not node.network() and node.sysctl("net/ipv4/ip_forward") == "0":
+        # Single interfaces can still forward packets.
+        yield finding("warning", "", "net.ipv4.ip_forward is 0, so the node probably forwards no packets of pods")
 
 
 def _of_family(view: NodeView, node: NodeState, changing: Collection[str]) -> Iterator[Finding]:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime, timezone
 from typing import Any
@@ -27,7 +28,8 @@ _UNITS = (("day", 86400), ("hour", 3600), ("minute", 60), ("second", 1))
 
 def with_findings(module: str, result: Mapping[str, Any], warnings: Iterable[str]) -> dict[str, Any]:
     """Return a result of check mode as modules do: with ``findings``, and with a limited number of names."""
-    findings = findings_of(module, result, warnings, datetime.now(timezone.utc))
+    now = datetime.fromtimestamp(result.get("collected") or time.time(), timezone.utc)
+    findings = findings_of(module, result, warnings, now)
     public = {**result, "findings": [one.to_json() for one in findings]}
     if "differences" in result:
         public["differences"] = shortened(result["differences"])
@@ -85,9 +87,9 @@ def _traffic(module: str, traffic: Mapping[str, Any]) -> Iterator[Finding]:
                           list(dict.fromkeys(names)))
 
 
-def format_age(time: datetime, now: datetime) -> str:
+def format_age(since: datetime, now: datetime) -> str:
     """Return the time between two times in its largest unit, such as ``3 hours``."""
-    seconds = max(1, int((now - time.astimezone(timezone.utc)).total_seconds()))
+    seconds = max(1, int((now - since.astimezone(timezone.utc)).total_seconds()))
     unit, length = next(one for one in _UNITS if seconds >= one[1])
     count = seconds // length
     return f"{count} {unit}{'s' if count > 1 else ''}"

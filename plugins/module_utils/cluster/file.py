@@ -10,18 +10,23 @@ from __future__ import annotations
 
 import json
 import re
-import zlib
 from collections.abc import Iterable, Iterator
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import typed_items
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript import only_documents
+from ansible_collections.metal.nodenet.plugins.module_utils.files.content import (
+    NO_MEMORY,
+    InputError,
+    read_bytes,
+    to_utf8,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import skipped_note
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT
 
-_GZIP_MAGIC = b"\x1f\x8b"
-#: A malicious gzip file of a few megabytes can fill the memory. The largest clusters need a tenth of this limit.
-_MAX_BYTES = 1 << 30
+EXPORT_ADVICE = "Export it again: kubectl get nodes,services,endpointslices -A -o json > cluster.json"
 #: The table that ``kubectl get`` prints by default.
 _is_table = re.compile(rb"\s*(?:NAMESPACE +)?NAME +[A-Z]").match
 _is_blank = re.compile(rb"\s*\Z").match
@@ -32,62 +37,41 @@ class ClusterFileError(ValueError):
     """A cluster file that is damaged, incomplete or not a List of Kubernetes objects."""
 
 
-def parse_items(path: str, data: bytes, trusted: bool = False) -> list[Any]:
+def parse_items(path: str, data: bytes, trusted: bool = False, warnings: list[str] | None = None) -> list[Any]:
     """Return the Kubernetes objects in the content of a cluster file. ``trusted``: see :func:`parse_json`.
 
     Raises :class:`ClusterFileError` with the path.
     """
-    return list_items(path, parse_json(path, decompress(path, data), trusted))
+    return list_items(path, parse_json(path, decompress(path, data, None if trusted else warnings), trusted))
 
 
 def read_file(path: str) -> bytes:
     """Return the content of a cluster file as it is. Raises :class:`ClusterFileError`."""
     try:
-        with open(path, "rb") as file:
-            return file.read()
-    except OSError as error:
-        raise ClusterFileError(f"cluster: {path} cannot be read: {error.strerror}") from None
+        return read_bytes(path)
+    except InputError as error:
+        raise ClusterFileError(f"cluster: {path} {error}") from None
 
 
-def decompress(path: str, data: bytes) -> bytes:
-    """Return the content in UTF-8; decompressed if it is gzip.
+def decompress(path: str, data: bytes, warnings: list[str] | None = None) -> bytes:
+    """Return the content in UTF-8. With ``warnings``, prompts, messages and logs are removed, and named there.
 
     Raises :class:`ClusterFileError` if the file is damaged or empty, or has a table instead of objects.
     """
-    if data.startswith(_GZIP_MAGIC):
-        data = _gunzip(path, data)
-    encoding = json.detect_encoding(data)
-    if encoding != "utf-8":
-        try:
-            data = data.decode(encoding).encode()
-        except UnicodeError:
-            raise ClusterFileError(f"cluster: {path} is not valid text. It begins like {encoding}, but is damaged or "
-                                   "cut off. Export it again") from None
+    try:
+        data = to_utf8(data)
+        if warnings is not None:
+            skipped: list[int] = []
+            data = only_documents(data, skipped)
+            warnings += skipped_note(f"cluster: {path}", skipped)
+    except InputError as error:
+        raise ClusterFileError(f"cluster: {path} {error}. {EXPORT_ADVICE}") from None
     if _is_blank(data):
         raise ClusterFileError(f"cluster: {path} is empty. The command that wrote it has probably failed")
     if _is_table(data):
         raise ClusterFileError(f"cluster: {path} is a table, as kubectl get prints it by default. Add -o yaml or "
                                "-o json to the command")
     return data
-
-
-def _gunzip(path: str, data: bytes) -> bytes:
-    parts: list[bytes] = []
-    left = _MAX_BYTES
-    try:
-        while data:
-            stream = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
-            # One byte more than allowed shows whether the limit is exceeded.
-            parts.append(stream.decompress(data, left + 1))
-            left -= len(parts[-1])
-            if left < 0:
-                raise ClusterFileError(f"cluster: {path} has more than {_MAX_BYTES} bytes after decompression")
-            if not stream.eof:
-                raise ClusterFileError(f"cluster: {path} cannot be read: the gzip data is incomplete")
-            data = stream.unused_data.lstrip(b"\0")
-    except zlib.error as error:
-        raise ClusterFileError(f"cluster: {path} cannot be read: {error}") from None
-    return b"".join(parts)
 
 
 def parse_json(path: str, data: bytes, trusted: bool = False) -> list[Any]:
@@ -107,8 +91,10 @@ def parse_json(path: str, data: bytes, trusted: bool = False) -> list[Any]:
             end = _end_of_space(text, end)
     except RecursionError:
         raise ClusterFileError(f"cluster: {path} is nested too deeply") from None
+    except MemoryError:
+        raise ClusterFileError(f"cluster: {path} {NO_MEMORY}") from None
     except ValueError as error:
-        raise ClusterFileError(f"cluster: {path} is not valid JSON: {one_line(error)}") from None
+        raise ClusterFileError(f"cluster: {path} is not valid JSON: {one_line(error)}. {EXPORT_ADVICE}") from None
     return documents
 
 
@@ -130,6 +116,9 @@ def list_items(path: str, documents: Iterable[Any]) -> list[Any]:
                 part = CLUSTER_SNAPSHOT.read(part, path)
             except StateError as error:
                 raise ClusterFileError(f"cluster: {error}") from None
+            if part.get("items", ()) is None:
+                # Go writes an empty list like this.
+                continue
             if not isinstance(part.get("items"), list):
                 raise ClusterFileError(f"cluster: {path}: {part['kind']} has no list of items")
             items = typed_items(part, part["items"])
@@ -159,7 +148,9 @@ def _objects_and_lists(path: str, documents: Iterable[Any]) -> Iterator[tuple[di
                 raise ClusterFileError(f"cluster: {path}: the watch ended with an error: "
                                        f"{one_line(part.get('message'))}. Start it again")
             if not isinstance(part, dict) or not isinstance(part.get("kind"), str):
-                raise ClusterFileError(f"cluster: {path} is not a List of Kubernetes objects")
+                # kubectl prints the kind of a List after its items.
+                cause = ", or it is cut off" * (isinstance(part, dict) and "items" in part)
+                raise ClusterFileError(f"cluster: {path} is not a List of Kubernetes objects{cause}. {EXPORT_ADVICE}")
             if event != "BOOKMARK":
                 yield part, event == "DELETED"
 

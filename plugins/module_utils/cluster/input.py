@@ -105,7 +105,7 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
         _check_hash(source.path, data, source.sha256)
         if source.state_dir is not None:
             _keep_copy(StateDir(source.state_dir), source.path, source.sha256, data, warnings)
-    return parse_items(source.path, data, trusted=source.sha256 is not None)
+    return parse_items(source.path, data, trusted=source.sha256 is not None, warnings=warnings)
 
 
 def read_input_by_kind(source: ClusterFile, objects: Sequence[Any] | None, kinds: Sequence[str],

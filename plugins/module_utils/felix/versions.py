@@ -13,7 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import shor
 
 NEWEST = "3.33"
 
-_version = re.compile(r"v?3\.([0-9]{1,3})(?:\.([0-9]{1,3}))?").fullmatch
+_version = re.compile(r"v?3\.([0-9]{1,3})(?:\.([0-9]{1,3})(?:[-+][\w.+-]*)?)?").fullmatch
 #: A development version has more text after the number.
 _any_version = re.compile(r"v?(\d{1,3})\.(\d{1,3})(\.\d{1,3})?(?!\d)").match
 
@@ -72,7 +72,8 @@ def calico_version(text: str) -> CalicoVersion:
 
     Raises ``ValueError`` if the text is not a version number or the version is not supported.
     """
-    match = _version(text) if isinstance(text, str) else None
+    # YAML reads 3.30 as the number 3.3.
+    match = _version("3.30" if text == "3.3" else text) if isinstance(text, str) else None
     minor = int(match.group(1)) if match else 0
     if match is None or not _OLDEST_MINOR <= minor <= _NEWEST_MINOR:
         raise ValueError(

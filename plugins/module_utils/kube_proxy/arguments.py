@@ -9,7 +9,6 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import AUTO
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import MODES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 
 
 def proxy_arguments() -> dict[str, dict[str, Any]]:
@@ -27,7 +26,7 @@ def proxy_arguments() -> dict[str, dict[str, Any]]:
         "node_labels": {"type": "dict"},
         "node_addresses": {"type": "list", "elements": "str"},
         "mode": {"type": "str", "choices": [AUTO, *MODES], "default": AUTO},
-        "layout": {"type": "str", "choices": [AUTO, *PROXY_VERSIONS], "default": AUTO},
+        "layout": {"type": "str", "default": AUTO},
         "detect_local": {"type": "dict", "options": detect_local},
         "masquerade_all": {"type": "bool"},
         "masquerade_bit": {"type": "int"},

@@ -15,6 +15,9 @@ class NetfilterError(Exception):
 class SaveFormatError(NetfilterError):
     """The output of ``iptables-save`` is incomplete or has an unknown format."""
 
+    #: The line at which that was noticed, counted from 1; 0 if it is unknown.
+    line = 0
+
 
 class PlanError(NetfilterError):
     """The desired state cannot be written. Nothing was changed."""

@@ -19,6 +19,7 @@ import sys
 import time
 from collections.abc import Sequence
 
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH, StateDir
 
@@ -35,8 +36,12 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 def log(text: str) -> None:
     """Write a message as one line of the journal."""
-    sys.stderr.write("nodenet: " + " ".join(text.splitlines()) + "\n")
+    sys.stderr.write("nodenet: " + printable(" ".join(text.splitlines())) + "\n")
     sys.stderr.flush()
+
+
+def _print(lines: Sequence[str]) -> None:
+    sys.stdout.write("".join(f"{printable(line)}\n" for line in lines))
 
 
 def _parser() -> argparse.ArgumentParser:
@@ -84,14 +89,16 @@ def _run(options: argparse.Namespace) -> bool:
         result = trace_packet(vars(options))
         causes = dict.fromkeys(line for end in result["ends"] if end["cause"]
                                for line in (f"Cause: {end['cause']['text']}", f"Fix: {end['cause']['fix']}"))
-        sys.stdout.write("\n".join([*result["summary"], *causes, *result["notes"], "", *result["tree"]]) + "\n")
+        _print([*result["summary"], *causes, *result["notes"], "", *result["tree"]])
         return True
     if options.command == "compare":
         from ansible_collections.metal.nodenet.plugins.module_utils.node.compare_saves import compare_saves
 
         traffic = compare_saves(options.before, options.after, options.address)
         lines = [change["text"] for change in traffic["changes"]] or ["no difference for connections"]
-        sys.stdout.write("\n".join(lines) + "\n")
+        _print(lines)
+        for warning in traffic["warnings"]:
+            log(warning)
         if traffic["count"] > len(traffic["changes"]) or not traffic["complete"]:
             log("there are more differences")
         return True

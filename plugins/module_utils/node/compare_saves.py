@@ -24,10 +24,10 @@ _set_names = re.compile(r"--match-set (\S+)").findall
 
 
 def compare_saves(before: str, after: str, node_addresses: Sequence[str] = ()) -> dict[str, Any]:
-    """Return what is different for new connections, as the field ``traffic`` of the modules.
+    """Return what is different for new connections, as the field ``traffic`` of the modules, with ``warnings``.
 
     Arguments:
-        before: path of the saved files without suffix, see ``netfilter/kernel/saved_files.py``
+        before: path of the saved files without suffix, see ``node_state/from_files.py``
         after: the same for the other rules
         node_addresses: the addresses of the node; node ports are only found with them
 
@@ -43,7 +43,8 @@ def compare_saves(before: str, after: str, node_addresses: Sequence[str] = ()) -
         except BackendError as error:
             if family == IPV4 or not error.missing:
                 raise
-    return traffic_of(changes, lambda rule: port_name_in(rule) or service_in(rule))
+    return {**traffic_of(changes, lambda rule: port_name_in(rule) or service_in(rule)),
+            "warnings": [text for node in nodes for text in node.warnings]}
 
 
 def _changed_sets(before: RuleSet, after: RuleSet) -> list[str]:

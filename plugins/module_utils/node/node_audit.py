@@ -8,13 +8,14 @@ from __future__ import annotations
 import base64
 import json
 import zlib
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison, earlier_runs_fact
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import with_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import NOTE, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.incomplete import audit_incomplete
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import local_sources
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
@@ -30,6 +31,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import Sta
 
 #: What the controller wants back: results; results, and the node state if something differs; only the node state.
 RESULTS, STATE_ON_DRIFT, STATE = "results", "state on drift", "state"
+BOTH = "results and state"
 _MAX_BYTES = 1 << 30
 
 
@@ -52,7 +54,7 @@ class AuditRequest(NamedTuple):
                 for name, params in self.modules.items()}
 
 
-def audit_node(request: AuditRequest) -> dict[str, Any]:
+def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] = SavedState) -> dict[str, Any]:
     """Return the results by module as ``modules``, and if it is wanted, the captured ``state``."""
     kernel = KernelState(read_only=True)
     for name, params in request.modules.items():
@@ -61,17 +63,21 @@ def audit_node(request: AuditRequest) -> dict[str, Any]:
             kernel.facts[earlier_runs_fact(name)] = earlier.params, sorted(earlier.explicit)
     if request.wanted == STATE:
         return {"state": _capture(kernel)}
-    saved = lru_cache(maxsize=None)(SavedState)
+    saved = lru_cache(maxsize=None)(open_saved)
     results, suspect = {}, False
     for name, one in request.comparisons().items():
         node = saved(one.params["saves"]) if one.params["saves"] else kernel
+        incomplete = audit_incomplete(one, node) if one.params["saves"] else None
+        if incomplete:
+            results[name] = public_result(name, *incomplete)
+            continue
         result, diagnose = one.audit(node)
         diagnosis = diagnose()
         results[name] = public_result(name, result, diagnosis)
         suspect = suspect or result["changed"] or concerns_services(diagnosis)
-    if request.wanted == STATE_ON_DRIFT and suspect:
-        return {"modules": results, "state": _capture(kernel)}
-    return {"modules": results}
+    if request.wanted == BOTH or (request.wanted == STATE_ON_DRIFT and suspect):
+        return {"modules": results, "suspect": suspect, "state": _capture(kernel)}
+    return {"modules": results, "suspect": suspect}
 
 
 def concerns_services(diagnosis: Iterable[Finding]) -> bool:
@@ -84,7 +90,7 @@ def public_result(module: str, result: Mapping[str, Any], diagnosis: Sequence[Fi
     is_evaluated = module == KUBE_NAT_CHAINS.name and all(one.code != "not-diagnosed" for one in diagnosis)
     public = with_findings(module, result, (one for one in result["warnings"]
                                             if not is_evaluated or code_of(one) != "rule-in-front"))
-    return {**public, "findings": [*public["findings"], *(one.to_json() for one in diagnosis)],
+    return {**public, "findings": [*public["findings"], *(one.to_json() for one in dict.fromkeys(diagnosis))],
             "warnings": list(map(str, result["warnings"]))}
 
 

@@ -12,6 +12,7 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import with_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import with_one_file
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent import (
     AGENT_OUTDATED,
@@ -40,7 +41,7 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition) -> None:
             result = run_session(definition, with_one_file(module.params), options, warnings.append)
         finally:
             # Ansible returns only plain strings.
-            texts.extend(map(str, warnings))
+            texts.extend(printable(str(one)) for one in warnings)
         return with_findings(definition.name, result, warnings) if options.check_mode and "plan" in result else result
 
     exit_with(module, action, **{WARNINGS: texts})

@@ -51,12 +51,16 @@ class NodeState:
 
     #: Whether this is the machine that the code runs on.
     is_live = False
+    #: The support bundle that the state is from. Unlike files that a user has saved, it may lack any part.
+    bundle = ""
 
     def __init__(self) -> None:
         #: The results of :meth:`fact`.
         self.facts: dict[str, Any] = {}
         #: How parts were read, where that is unusual.
         self.notes: list[str] = []
+        #: What was skipped in saved files.
+        self.warnings: list[str] = []
         self._parts: dict[Hashable, Any] = {}
         self._locks: dict[Hashable, threading.Lock] = {}
 

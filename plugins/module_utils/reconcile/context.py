@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
@@ -102,4 +101,8 @@ class RunContext:
 def _node_state(options: RunOptions) -> NodeState:
     if options.state == "rendered":
         return NodeState()
-    return SavedState(options.saves) if options.saves else KernelState(options.lock_timeout, options.is_audit)
+    if options.saves:
+        # Its parsers take long to import, and a run on a node does not need them.
+        from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
+        return SavedState(options.saves)
+    return KernelState(options.lock_timeout, options.is_audit)

@@ -5,12 +5,10 @@
 
 from __future__ import annotations
 
-import os
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.saved_files import sets_file
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
@@ -28,11 +26,12 @@ Warn = Callable[[str], None]
 def detect_options(module: ModuleDefinition, params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
                    objects: Sequence[Any] | None = None) -> Detection:
     """Return the parameters with detected values. Raises ``ValueError`` and ``NetfilterError``."""
-    saves = context.options.saves
-    if saves:
-        if module.absent_state(IPV4).owned_sets and not os.path.exists(sets_file(saves)):
-            return Detection(params, not_compared=f"{sets_file(saves)} does not exist. Save the output of ipset save "
-                                                  "there, as root on the node")
+    if context.options.saves:
+        try:
+            if module.absent_state(IPV4).owned_sets:
+                context.node.all_sets()
+        except BackendError as error:
+            return Detection(params, not_compared=str(error))
         params = {**params, "node_name": params.get("node_name") or context.node.hostname()}
     context.read_ahead()
     return module.detect(params, context, earlier, objects)
@@ -51,6 +50,8 @@ def result_of_run(found: Detection, context: RunContext, warn: Warn,
             raise NetfilterError(found.not_compared)
         return {**module_result(PlanSummary(), (), (), 0, PhaseTimer()), "not_compared": found.not_compared}
     result = carry_out()
+    for warning in context.node.warnings:
+        warn(warning)
     if "notes" in result:
         result = {**result, "notes": [*context.node.notes, *result["notes"]]}
     return result if found.options is None else {**result, "detected": found.options}

@@ -25,6 +25,7 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict], key="nodenet_format")
 PLAN = Format("plan", [version_1.plan], key="plan_format")
 AUDIT_REPORT = Format("audit report", key="verify_format")
 LAST_SERVICES = Format("services of the last snapshot")
+COLLECTED_NODE = Format("collected node")
 POD_NAMES = Format("pod names")
 
 #: The version of each format that the node agent reads.

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison imp
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
 from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import (
+    BOTH,
     STATE,
     STATE_ON_DRIFT,
     AuditRequest,
@@ -27,7 +28,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit impo
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import counted
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog, FinishedLog
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import Collected, services_digest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import KUBE_PROXY
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.window import Window
 
@@ -50,8 +52,9 @@ class _Reading(NamedTuple):
         return any(one["changed"] for one in self.results.values())
 
 
-def audit_with_changes(request: AuditRequest, ask: Ask, log: ChangeLog, tolerance: float) -> Results:
-    """Return the results by module. ``ask`` runs the module on the node.
+def audit_with_changes(request: AuditRequest, ask: Ask, log: ChangeLog, tolerance: float,
+                       collected: Collected | None = None) -> Results:
+    """Return the results by module. ``ask`` runs the module on the node. ``collected`` receives all input.
 
     A node that differs is read again: if it may still have had a state from before the snapshot, and once if the
     cluster is changing, because a read can fall between the updates of two tables.
@@ -62,9 +65,14 @@ def audit_with_changes(request: AuditRequest, ask: Ask, log: ChangeLog, toleranc
         log.refresh()
         start = time.monotonic() - tolerance
         response = ask(request._replace(wanted=STATE, clusters={}) if log.changes
-                       else request._replace(wanted=STATE_ON_DRIFT))
+                       else request._replace(wanted=BOTH if collected else STATE_ON_DRIFT))
         end = time.monotonic() + _AHEAD
-        if "state" not in response:
+        if collected:
+            collected.states = [*(collected.states[-1:] if earlier else ()), response["state"]]
+            collected.starts = [*(collected.starts[-1:] if earlier else ()), start]
+            # The list grows until the audit ends.
+            collected.changes = log.changes
+        if "modules" in response and not response["suspect"]:
             return dict(response["modules"])
         node = CapturedState(response["state"])
         log.refresh()
@@ -82,8 +90,9 @@ def audit_with_changes(request: AuditRequest, ask: Ask, log: ChangeLog, toleranc
             if not reading.differs:
                 return public(reading.results)
             if problem:
-                return public(reading.results, Notice(
-                    "changes-unknown", f"the differences may be changes of the cluster during the audit: {problem}"))
+                if collected:
+                    collected.problem = problem
+                return public(reading.results, _unknown_changes(problem))
             if earlier:
                 return public({name: _without_unknown(one, earlier, reading) for name, one in comparisons().items()})
             earlier = reading if start >= log.start else None
@@ -91,7 +100,28 @@ def audit_with_changes(request: AuditRequest, ask: Ask, log: ChangeLog, toleranc
                    else max(0, log.start + tolerance - time.monotonic()))
 
 
-def _compare(comparisons: Mapping[str, Comparison], node: NodeState, log: ChangeLog, start: float) -> _Reading:
+def audit_collected(request: AuditRequest, collected: Collected) -> Results:
+    """Return the results that :func:`audit_with_changes` had for a collected node."""
+    comparisons = request.comparisons()
+    first = next(iter(comparisons.values()))
+    is_same_cluster = collected.changes and services_digest(first.objects or ()) == collected.services
+    log = FinishedLog(first.params["cluster_sha256"] if is_same_cluster else "", collected.changes)
+    *earlier, reading = (_compare(comparisons, CapturedState(state), log, start)
+                         for state, start in zip(collected.states, collected.starts))
+    results, warnings = reading.results, []
+    if reading.differs and collected.problem:
+        warnings = [_unknown_changes(collected.problem)]
+    elif reading.differs and earlier and is_same_cluster:
+        results = {name: _without_unknown(one, earlier[0], reading) for name, one in comparisons.items()}
+    return _public(partial(_diagnose, comparisons, reading.node, log, collected.starts[-1], 0),
+                   {name: {**one, "collected": collected.created} for name, one in results.items()}, *warnings)
+
+
+def _unknown_changes(problem: str) -> str:
+    return Notice("changes-unknown", f"the differences may be changes of the cluster during the audit: {problem}")
+
+
+def _compare(comparisons: Mapping[str, Comparison], node: NodeState, log: FinishedLog, start: float) -> _Reading:
     logged = {name: one.objects or () for name, one in comparisons.items()
               if one.params["cluster_sha256"] == log.sha256}
     window = Window(next(iter(logged.values()), ()), log.changes, start)
@@ -99,7 +129,7 @@ def _compare(comparisons: Mapping[str, Comparison], node: NodeState, log: Change
                                    for name, one in comparisons.items()})
 
 
-def _diagnose(comparisons: Mapping[str, Comparison], node: NodeState, log: ChangeLog, start: float, end: float,
+def _diagnose(comparisons: Mapping[str, Comparison], node: NodeState, log: FinishedLog, start: float, end: float,
               result: Mapping[str, Any]) -> list[Finding]:
     """Diagnose the node. An alarm counts only after all changes up to the end of the read are known."""
     comparison, known = comparisons[KUBE_PROXY], len(log.changes)

@@ -39,16 +39,26 @@ def key_of(item: Mapping[str, Any]) -> Key:
     return item["kind"], item["metadata"].get("namespace") or "", item["metadata"]["name"]
 
 
-class ChangeLog:
+class FinishedLog:
+    """The changes since the snapshot with a SHA-256, when no more follow."""
+
+    def __init__(self, sha256: str, changes: list[LogEntry]) -> None:
+        self.sha256, self.changes = sha256, changes
+
+    def wait_for(self, moment: float) -> str:
+        """Return why changes up to a moment are missing; empty if none is."""
+        return ""
+
+
+class ChangeLog(FinishedLog):
     """Reads the file while it grows. Raises ``ValueError`` if it no longer exists."""
 
     def __init__(self, path: str) -> None:
         self._path, self._position = path, 0
         header, *entries = self._new_lines()
-        #: The SHA-256 of the snapshot, and the time from which all states are known.
-        self.sha256: str = header[0]
+        super().__init__(header[0], [])
+        #: The time from which all states are known.
         self.start: float = header[1]
-        self.changes: list[LogEntry] = []
         self._status = {kind: LogEntry(self.start, kind, LIST) for kind in header[2]}
         self._add(entries)
 

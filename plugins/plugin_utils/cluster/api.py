@@ -15,11 +15,15 @@ import tempfile
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from typing import Any, NamedTuple
-from urllib.parse import urlsplit
+from urllib.parse import unquote, urlsplit
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import (
+    connection_options,
+    hide_credentials,
+)
 
 #: How often to read a list whose pages expire before the last one is read.
 _ATTEMPTS = 3
@@ -128,11 +132,14 @@ def connected(connection: Mapping[str, Any], timeout: int) -> Iterator[tuple[str
     Afterwards, delete the temporary files of the Kubernetes client, which can contain keys from a kubeconfig.
     The client itself deletes them only when the process ends, and not in Ansible's worker processes.
     """
+    options = connection_options(connection)
     before = tempfile.tempdir
     with tempfile.TemporaryDirectory(prefix="nodenet-") as folder:
         tempfile.tempdir = folder
         try:
-            yield _connect(connection, timeout)
+            yield _connect(options, timeout)
+        except ClusterFileError as error:
+            raise ClusterFileError(hide_credentials(str(error), options)) from None
         finally:
             tempfile.tempdir = before
 
@@ -229,7 +236,7 @@ def _connect(connection: Mapping[str, Any], timeout: int) -> tuple[str, Get]:
     # The client keeps the credentials of an earlier kubeconfig, such as that of the inventory, as its defaults.
     Configuration.set_default(None)
     try:
-        found = get_api_client(**{name: value for name, value in connection.items() if value is not None})
+        found = get_api_client(**{**connection, **_proxy_login(connection.get("proxy") or "")})
     except DynamicApiError as error:
         refusal = _http_error(error)
         hint = f". {_CHECK_CREDENTIALS}" if refusal.status in (401, 403) else ""
@@ -258,6 +265,12 @@ def _connect(connection: Mapping[str, Any], timeout: int) -> tuple[str, Get]:
             raise ClusterFileError(f"api: {server}: {path}: the response is incomplete: {error}") from None
 
     return server, get
+
+
+def _proxy_login(url: str) -> dict[str, Any]:
+    """Return the option for the credentials in the URL of a proxy, which the client ignores there."""
+    login = urlsplit(url).netloc.rpartition("@")[0]
+    return {"proxy_headers": {"proxy_basic_auth": unquote(login)}} if login else {}
 
 
 def _connection_error(error: Exception) -> str:

@@ -7,46 +7,46 @@ from __future__ import annotations
 
 import gc
 import math
-import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
 
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import (
+    EXPORT_ADVICE,
     ClusterFileError,
     decompress,
     list_items,
     parse_json,
     read_file,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript import is_json
+from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
+from ansible_collections.metal.nodenet.plugins.module_utils.files.content import NO_MEMORY
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
 
 _SafeLoader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _TAG = "tag:yaml.org,2002:"
-_is_json = re.compile(rb"\s*[{\[]").match
-
-#: Aliases can expand a file to this number of characters, or to this multiple of its size if that is more.
-_EXPANDED_SIZE = 1 << 20
-_EXPANDED_FACTOR = 10
 #: Size of a node while the sizes of its children are computed.
 _IN_PROGRESS = -1
 
 
-def load_items(path: str) -> list[Any]:
+def load_items(path: str, warnings: list[str] | None = None) -> list[Any]:
     """Return the objects in a JSON or YAML file, which can be compressed with gzip. Raises ``ClusterFileError``."""
     with no_garbage_collection():
-        return list_items(path, parse_documents(path, decompress(path, read_file(path))))
+        return list_items(path, parse_documents(path, decompress(path, read_file(path), warnings)))
 
 
 def parse_documents(path: str, data: bytes) -> list[Any]:
     """Return the documents in the content of a JSON or YAML file. Raises ``ClusterFileError``."""
-    if _is_json(data):
+    if is_json(data):
         return parse_json(path, data)
     try:
         documents = parse_yaml(data)
     except (yaml.YAMLError, ValueError, TypeError, RecursionError) as error:
-        raise ClusterFileError(f"cluster: {path} is not valid YAML: {one_line(error)}") from None
+        raise ClusterFileError(f"cluster: {path} is not valid YAML: {one_line(error)}. {EXPORT_ADVICE}") from None
+    except MemoryError:
+        raise ClusterFileError(f"cluster: {path} {NO_MEMORY}") from None
     if not documents:
         raise ClusterFileError(f"cluster: {path} is empty")
     return documents
@@ -70,6 +70,17 @@ class _Loader(_SafeLoader):  # type: ignore[misc]
     yaml_implicit_resolvers = {
         first: [(tag, pattern) for tag, pattern in resolvers if tag != _TAG + "timestamp"]
         for first, resolvers in _SafeLoader.yaml_implicit_resolvers.items()}
+    _depth = 0
+
+    def descend_resolver(self, parent: Any, _index: Any) -> None:
+        """Count the levels. The parser in C has no limit, and would overflow the stack."""
+        self._depth += 1
+        if self._depth > limits.NESTING:
+            raise _error(parent, f"more than {limits.NESTING} levels are nested")
+
+    def ascend_resolver(self) -> None:
+        """Leave a level."""
+        self._depth -= 1
 
 
 def parse_yaml(data: bytes) -> list[Any]:
@@ -82,7 +93,7 @@ def parse_yaml(data: bytes) -> list[Any]:
         while loader.check_node():
             node = loader.get_node()
             if has_aliases:
-                _check_aliases(node, _EXPANDED_SIZE + _EXPANDED_FACTOR * len(data))
+                _check_aliases(node, limits.ALIAS_CHARACTERS + limits.ALIAS_FACTOR * len(data))
             documents.append(converter.convert(node))
     finally:
         loader.dispose()

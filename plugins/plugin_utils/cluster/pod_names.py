@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import POD_NAMES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
@@ -71,7 +72,7 @@ def name_endpoints(traffic: dict[str, Any], names: Mapping[str, str]) -> None:
         found = {}
         for outcome in (*change["before"], *change["after"]):
             endpoint = outcome["endpoint"]
-            name = names.get(endpoint.rpartition(":")[0].strip("[]"))
+            name = printable(names.get(endpoint.rpartition(":")[0].strip("[]"), ""))
             if name:
                 outcome["pod"] = name
                 found[endpoint] = f"{name} {endpoint}"

@@ -5,10 +5,8 @@
 
 from __future__ import annotations
 
-import fcntl
 import hashlib
 import json
-import os
 import shutil
 from collections.abc import Callable, Sequence
 from contextlib import suppress
@@ -32,7 +30,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names im
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_files, load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import (
-    file_errors,
+    once_per_run,
     sha256_in_name,
     sha256_of,
     write_private,
@@ -57,26 +55,10 @@ class ReducedFile(NamedTuple):
 def reduce_files(sources: Sequence[str], folder: str, log: Callable[[str], None]) -> ReducedFile:
     """Return a cluster file with the reduced objects of files and directories; see ``load_cluster``.
 
-    The first caller creates it while the others wait. ``folder`` is Ansible's temporary directory for this run, which
-    all forks share. If a file is replaced during the run, it is read again. Raises ``ClusterFileError`` in all callers.
+    ``folder``: see ``once_per_run``. Raises ``ClusterFileError``.
     """
-    identity = "\0".join(map(_identity, find_files(sources)))
-    name = os.path.join(folder, "nodenet-" + hashlib.sha256(identity.encode(errors="surrogateescape")).hexdigest())
-    target, result_path = name + ".json.gz", name + ".json"
-    with file_errors("cluster"), open(name + ".lock", "w", encoding="ascii") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
-        if os.path.exists(result_path):
-            with open(result_path, encoding="utf-8") as file:
-                result: dict[str, str] = json.load(file)
-        else:
-            try:
-                result = {"sha256": _create(sources, target, log)}
-            except ClusterFileError as error:
-                result = {"error": str(error)}
-            write_private(result_path, json.dumps(result).encode())
-    if "error" in result:
-        raise ClusterFileError(result["error"])
-    return ReducedFile(target, result["sha256"])
+    return once_per_run(folder, "reduced", find_files(sources),
+                        lambda name: ReducedFile(f"{name}.json.gz", _create(sources, f"{name}.json.gz", log)))
 
 
 def reduce_objects(items: list[Any]) -> list[Any]:
@@ -100,14 +82,6 @@ def compress(source: str, items: list[Any]) -> bytes:
         return compress_items(items)
     except (TypeError, ValueError, RecursionError) as error:
         raise ClusterFileError(f"{source} contains a value that JSON does not support: {one_line(error)}") from None
-
-
-def _identity(path: str) -> str:
-    try:
-        status = os.stat(path)
-    except OSError as error:
-        raise ClusterFileError(f"cluster: {path} cannot be read: {error}") from None
-    return f"{os.path.realpath(path)}\0{status.st_mtime_ns}\0{status.st_size}\0{status.st_ino}"
 
 
 def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> str:

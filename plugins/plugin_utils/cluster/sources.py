@@ -1,18 +1,21 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Reads a cluster from one or several files, or from directories such as those of a support bundle."""
+"""Reads a cluster from one or several files, directories and archives, such as support bundles."""
 
 from __future__ import annotations
 
 import os
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from typing import Any, NoReturn
+from difflib import get_close_matches
+from functools import lru_cache
+from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible.module_utils.common.validation import check_type_list
+from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import (
     ClusterFileError,
     decompress,
@@ -21,6 +24,18 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
     read_file,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import (
+    Member,
+    files_below,
+    has_members,
+    members_of,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts import (
+    OBJECTS,
+    is_bundle_archive,
+    may_be_needed,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import KINDS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import (
     load_items,
@@ -32,8 +47,12 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection im
 #: Other programs have kinds with the same names, such as the Nodes of Longhorn.
 _API_GROUPS = {kind: {path.split("/")[2] if path.startswith("/apis/") else "" for path in found.paths}
                for kind, found in KINDS.items()}
-_has_object_files_name = re.compile(r"[^.].*\.(?:json|jsonl|ndjson|ya?ml)(?:\.gz)?", re.IGNORECASE).fullmatch
-_has_known_kind = re.compile(rb"\bkind[\"']?\s*:\s*[\"']?(?:%s)(?:List)?\b" % "|".join(KINDS).encode()).search
+_kinds_in = re.compile(rb"kind[\"']?\s*:\s*[\"']?(\w+?)(?:List)?\b").findall
+_begins_like_objects = re.compile(rb"(?:\s|#[^\n]*\n)*(?:[{\[]|---|(?:- )?(?:apiVersion|kind|items|metadata):)").match
+#: Older versions of troubleshoot.sh write no kinds.
+_resource = re.compile(r"/cluster-resources/(node|service|pod)s[/.]").search
+_KINDS_BY_LOWER = {kind.lower(): kind for kind in KINDS}
+_SHOWN = 10
 
 
 def find_on_controller(action: Any, option: str, paths: Any) -> list[str]:
@@ -55,41 +74,110 @@ def find_on_controller(action: Any, option: str, paths: Any) -> list[str]:
     return found
 
 
-def load_cluster(paths: Sequence[str]) -> list[Any]:
-    """Return the objects in files and directories. Raises ``ClusterFileError``.
+def load_cluster(paths: Sequence[str], warn: Callable[[str], None] | None = None) -> list[Any]:
+    """Return the objects in files, directories and archives. Raises ``ClusterFileError``.
 
-    In directories, this reads the files that contain objects of a cluster, and ignores others and hidden ones. Several
-    files can have the same object, but not in different states.
+    Several files can have the same object, but not in different states. ``warn`` is told what was skipped; by default,
+    Ansible prints it.
     """
-    if len(paths) == 1 and not os.path.isdir(paths[0]):
-        return load_items(paths[0])
-    with no_garbage_collection():
-        return list(_merge((path, item) for top in paths for path in find_files([top])
-                           for item in (_load_from_directory(path) if os.path.isdir(top) else load_items(path))))
+    warnings: list[str] = []
+    try:
+        if len(paths) == 1 and not has_members(paths[0]):
+            return [item for _path, item in _of_source(paths[0], warnings)]
+        with no_garbage_collection():
+            return list(_merge(pair for path in paths for pair in _of_source(path, warnings)))
+    finally:
+        for text in warnings:
+            (warn or Display().warning)(text)
+
+
+def objects_in(members: Sequence[Member], warnings: list[str]) -> list[Any]:
+    """Return the objects in the files of a directory or an archive. Raises ``ClusterFileError``."""
+    return list(_merge(_of_members(members, warnings)))
 
 
 def find_files(paths: Iterable[str]) -> list[str]:
     """Return files as they are, and the files in directories that can have objects. Raises ``ClusterFileError``."""
-    files: list[str] = []
+    files = []
     for path in paths:
-        if not os.path.isdir(path):
-            files.append(path)
-            continue
-        found = [os.path.join(folder, name) for folder, _folders, names in os.walk(path, onerror=_refuse)
-                 for name in names if _has_object_files_name(name) and "/." not in folder[len(path):]]
-        if not found:
-            raise ClusterFileError(f"cluster: the directory {path} has no .json, .yaml or .yml files")
-        files += sorted(found)
+        found = [os.path.join(path, name) for name in (files_below(path) if os.path.isdir(path) else ())
+                 if may_be_needed(name) or is_bundle_archive(name)]
+        files += sorted(filter(os.path.exists, found)) or [path]
     return files
 
 
-def _refuse(error: OSError) -> NoReturn:
-    raise ClusterFileError(f"cluster: {error.filename} cannot be read: {error.strerror}")
+def _of_source(path: str, warnings: list[str]) -> Iterable[tuple[str, Any]]:
+    if not has_members(path):
+        items = load_items(path, warnings)
+        warnings += _mistyped(path, items)
+        return ((path, item) for item in items)
+    members = members_of(path)
+    if not any(one.part for one in members):
+        raise ClusterFileError(f"cluster: {path} has no .json, .yaml or .yml files, and is no known support bundle")
+    return _of_members(members, warnings)
 
 
-def _load_from_directory(path: str) -> list[Any]:
-    data = decompress(path, read_file(path))
-    return list_items(path, parse_documents(path, data)) if _has_known_kind(data) else []
+def _of_members(members: Sequence[Member], warnings: list[str]) -> Iterator[tuple[str, Any]]:
+    skipped = [one.file.title for one in members if not one.part]
+    for one in (one for one in members if one.part == OBJECTS and not one.file.title.endswith(".nodenet.yml")):
+        items = _load_member(one, warnings)
+        if items is None and not one.bundle:
+            skipped.append(one.file.title)
+        warnings += _mistyped(one.file.title, items or ())
+        yield from ((one.file.title, item) for item in items or ())
+    if skipped:
+        more = f" and {len(skipped) - _SHOWN} more" if len(skipped) > _SHOWN else ""
+        warnings.append("cluster: skipped files that are no JSON or YAML files with objects of the cluster: "
+                        f"{', '.join(skipped[:_SHOWN])}{more}")
+
+
+def _load_member(member: Member, warnings: list[str]) -> list[Any] | None:
+    """Return the objects in a file; None if it has other content."""
+    path, title = member.file
+    if member.bundle and title.endswith("-errors.json"):
+        warnings.append(f"cluster: {title} says that objects could not be listed, so the bundle may lack some")
+        return None
+    is_text = title.lower().endswith((".txt", ".txt.gz"))
+    try:
+        data = decompress(title, read_file(path), warnings)
+    except ClusterFileError as error:
+        # An empty file of a user can be a failed export, and skipping it would remove the rules of its Services.
+        if not member.bundle and not is_text:
+            raise
+        warnings.append(f"{error}. The file is skipped")
+        return None
+    resource = _resource(title)
+    if not resource and (not any(_meant_kind(one.decode()) for one in set(_kinds_in(data)))
+                         or (is_text and not _begins_like_objects(data))):
+        return None
+    documents = parse_documents(title, data)
+    if resource:
+        documents = [{"apiVersion": "v1", "kind": f"{resource[1].title()}List",
+                      **(one if isinstance(one, dict) else {"items": one})} for one in documents]
+    parts = [part for one in documents for part in (one if isinstance(one, list) else [one]) if not _is_other(part)]
+    return list_items(title, parts) if parts else None
+
+
+def _is_other(part: Any) -> bool:
+    """Return whether a document only mentions kinds, as the API's discovery data and definitions of resources do."""
+    if not isinstance(part, dict):
+        return False
+    if "groupVersion" in part or "kind" in part:
+        return "groupVersion" in part
+    items = part["items"] if isinstance(part.get("items"), list) else [part]
+    return all(isinstance(one, dict) and isinstance(one.get("spec"), dict) and "names" in one["spec"] for one in items)
+
+
+@lru_cache(maxsize=1000)
+def _meant_kind(kind: str) -> str:
+    """Return the known kind that has this name or nearly so; empty if there is none."""
+    return "".join(_KINDS_BY_LOWER[one] for one in get_close_matches(kind[:50].lower(), _KINDS_BY_LOWER, 1, 0.85))
+
+
+def _mistyped(title: str, items: Iterable[Any]) -> list[str]:
+    kinds = {item["kind"] for item in items if isinstance(item, dict) and isinstance(item.get("kind"), str)}
+    return [f"cluster: {title}: objects of the kind {short_repr(kind)} are skipped. Did you mean {_meant_kind(kind)}?"
+            for kind in sorted(kinds - KINDS.keys()) if _meant_kind(kind)]
 
 
 def _merge(found: Iterable[tuple[str, Any]]) -> Iterator[Any]:

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import os
 import pickle
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -14,8 +13,8 @@ from uuid import UUID, uuid4
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import unpack
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import NotRead
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
@@ -71,9 +70,10 @@ class States:
     def _open(self, node: str) -> NodeState:
         progress = self._progress
         if progress.saves:
-            if not any(name.rpartition(".")[0] == node for name in os.listdir(progress.saves)):
+            saved = find_node(progress.saves, node)
+            if not saved.files:
                 raise NotRead(f"{progress.saves} has no files of this node", "Save its rules there")
-            return SavedState(os.path.join(progress.saves, node))
+            return saved.state()
         if node in progress.responses:
             return CapturedState(unpack(progress.responses[node])["state"])
         if node in progress.errors:

@@ -10,12 +10,14 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group, ModuleResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN, describe_effects, harmful_lines
 
 _HEADER = ("nodes", "module", "changes")
+_MARKUP = re.compile(r"[<`]|(?<=\])\(|\\(?=\\*[<`])")
 _SIGNS = {"+": "added", "~": "changed", "-": "removed"}
 #: Maximum width of the first two columns.
 _MAX_WIDTH = 40
@@ -61,6 +63,8 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any]) -> str:
     if fleet.warnings:
         lines += ["", "## Warnings", ""]
         lines += [f"- {compact_hosts(hosts)}: {text}" for text, hosts in fleet.warnings.items()]
+    # Names and comments must not become HTML, links or code. The diffs are in code blocks.
+    lines = [_MARKUP.sub(r"\\\g<0>", printable(line)) for line in lines]
     for group in fleet.groups:
         if group.changed:
             lines += ["", f"## {compact_hosts(group.hosts)}", *_group_diff(group)]

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 
 #: The key of a task's result under which ``playbooks/callback_plugins/nodenet_report.py`` finds the report.
 REPORT = "_nodenet_report"
@@ -15,7 +16,7 @@ printed_at_end = False
 
 def print_report(lines: list[str]) -> dict[str, str]:
     """Print the lines, unless the callback plugin does it at the end. Return what it needs for the task's result."""
-    text = "\n".join([*lines, ""])
+    text = "\n".join([*map(printable, lines), ""])
     if printed_at_end:
         return {REPORT: text}
     # Ansible would quote and wrap the lines if it printed them as part of the result.

@@ -242,9 +242,11 @@ argument_specs:
             be the output of C(kubectl get --watch), of which only the last state
             of each object counts. Deleted objects are recognised only with the
             option C(--output-watch-events) of kubectl.
-          - In a directory, such as a support bundle, all files are read whose names
-            end with C(.json), C(.jsonl), C(.ndjson), C(.yaml) or C(.yml), also
-            with C(.gz). Files without objects of the cluster are ignored.
+          - In a directory or in a tar or zip archive, all files are read whose
+            names end with C(.json), C(.jsonl), C(.ndjson), C(.yaml), C(.yml) or
+            C(.txt), also with C(.gz). A warning names files without objects of
+            the cluster. An empty JSON or YAML file is an error. Support bundles
+            are recognised, see C(docs/files.md).
           - If several files have different states of an object, the task fails.
           - The same files can serve all modules. Each module reads the kinds that
             it needs.
@@ -409,7 +411,8 @@ argument_specs:
             the module reads C(/tmp/bundle/node-1.iptables-save), C(/tmp/bundle/node-1.ip6tables-save)
             and C(/tmp/bundle/node-1.ipset-save). They contain the output of the
             commands C(iptables-save), C(ip6tables-save) and C(ipset save). Packet
-            counters are ignored.
+            counters are ignored. C(docs/files.md) lists other names and forms that
+            are accepted.
           - In nftables mode, it reads C(/tmp/bundle/node-1.nft) with the output
             of C(nft list ruleset).
           - IPv6 is skipped, with a warning, if its file is missing or empty. A

@@ -20,9 +20,11 @@ argument_specs:
             be the output of C(kubectl get --watch), of which only the last state
             of each object counts. Deleted objects are recognised only with the
             option C(--output-watch-events) of kubectl.
-          - In a directory, such as a support bundle, all files are read whose names
-            end with C(.json), C(.jsonl), C(.ndjson), C(.yaml) or C(.yml), also
-            with C(.gz). Files without objects of the cluster are ignored.
+          - In a directory or in a tar or zip archive, all files are read whose
+            names end with C(.json), C(.jsonl), C(.ndjson), C(.yaml), C(.yml) or
+            C(.txt), also with C(.gz). A warning names files without objects of
+            the cluster. An empty JSON or YAML file is an error. Support bundles
+            are recognised, see C(docs/files.md).
           - If several files have different states of an object, the task fails.
           - The same files can serve all modules. Each module reads the kinds that
             it needs.
@@ -102,30 +104,14 @@ argument_specs:
         default: '0x0'
       kube_nat_layout:
         description:
-          - The kube-proxy version whose rules the module creates.
+          - The kube-proxy version whose rules the module creates, from V(1.24)
+            to V(1.38). It can be written as C(kubectl get nodes) shows it, such
+            as V(v1.30.2+k3s1).
           - A minor version stands for its newest patch release. V(1.33.0-5) stands
             for 1.33.0 to 1.33.5, which have other base chains in nftables mode.
           - With V(auto), the module detects it. If nothing on the node or in the
             cluster tells the version, it is the newest one.
         type: str
-        choices:
-          - auto
-          - '1.24'
-          - '1.25'
-          - '1.26'
-          - '1.27'
-          - '1.28'
-          - '1.29'
-          - '1.30'
-          - '1.31'
-          - '1.32'
-          - 1.33.0-5
-          - '1.33'
-          - '1.34'
-          - '1.35'
-          - '1.36'
-          - '1.37'
-          - '1.38'
         default: auto
       kube_nat_localhost_nodeports:
         description:
@@ -316,7 +302,8 @@ argument_specs:
             the module reads C(/tmp/bundle/node-1.iptables-save), C(/tmp/bundle/node-1.ip6tables-save)
             and C(/tmp/bundle/node-1.ipset-save). They contain the output of the
             commands C(iptables-save), C(ip6tables-save) and C(ipset save). Packet
-            counters are ignored.
+            counters are ignored. C(docs/files.md) lists other names and forms that
+            are accepted.
           - In nftables mode, it reads C(/tmp/bundle/node-1.nft) with the output
             of C(nft list ruleset).
           - IPv6 is skipped, with a warning, if its file is missing or empty. A

@@ -66,24 +66,6 @@ argument_specs:
           - The value of the option C(layout) of M(metal.nodenet.kube_nat_chains), for
             O(prerequisites_route_localnet=auto). V(auto) stands for the newest version.
         type: str
-        choices:
-          - auto
-          - "1.24"
-          - "1.25"
-          - "1.26"
-          - "1.27"
-          - "1.28"
-          - "1.29"
-          - "1.30"
-          - "1.31"
-          - "1.32"
-          - "1.33.0-5"
-          - "1.33"
-          - "1.34"
-          - "1.35"
-          - "1.36"
-          - "1.37"
-          - "1.38"
         default: auto
       prerequisites_nodeport_addresses:
         description:

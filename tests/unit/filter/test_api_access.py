@@ -60,10 +60,16 @@ def test_a_token_replaces_all_credentials(tmp_path: Path, user: dict[str, Any]) 
 
 
 @pytest.mark.parametrize("line", ['token: "hidden', "token: !!int hidden", "client-key: hidden",
-                                  "client-key-data: hidden"])
+                                  "client-key-data: hidden", "tokenFile: hidden", r'token: "hidden\nhidden"'])
 def test_messages_have_no_credentials(tmp_path: Path, line: str) -> None:
     path = Path(_write(tmp_path))
     path.write_text(path.read_text().replace("token: secret", line))
     with pytest.raises(AnsibleFilterError) as caught:
         api_access(str(path))
     assert "hidden" not in f"{caught.value} {caught.value.__context__}"
+
+
+def test_several_files_and_a_token_file(tmp_path):
+    (tmp_path / "token").write_text("secret\n")
+    (tmp_path / "later").write_text("current-context: other")
+    assert api_access(f"{_write(tmp_path, user={'tokenFile': 'token'})}:{tmp_path}/later")["token"] == "secret"

@@ -9,8 +9,8 @@ the node; the cluster file. A source is read only if the sources before it leave
 
 from __future__ import annotations
 
-import os
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, node_name_of, read_input
@@ -31,6 +31,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.so
     LAYOUT,
     Source,
     combine,
+    layout_of,
     supported_versions,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.tables import (
@@ -41,7 +42,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, MODES, NFTABLES, PRIMARY
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
@@ -55,6 +58,7 @@ _RULES = "rules on the node"
 def detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
            objects: Sequence[Any] | None = None) -> Detection:
     """Detect the options that have no value in the parameters. Raises ``ValueError`` and ``NetfilterError``."""
+    params = {**params, LAYOUT: layout_of(params[LAYOUT])}
     found = _detect(params, context, earlier, objects)
     return found._replace(
         table=TABLE if found.params["mode"] == NFTABLES else "",
@@ -132,8 +136,7 @@ def _detect_saved(params: dict[str, Any], names: Sequence[str], context: RunCont
     mode = params["mode"]
     if mode == AUTO:
         mode = NFTABLES if TABLE in context.node.table_names() else configured_mode(objects or ()) or IPTABLES
-    if mode not in MODES or (params["mode"] == AUTO and mode == NFTABLES and not os.path.exists(
-            f"{params['saves']}.nft")):
+    if mode not in MODES or (params["mode"] == AUTO and mode == NFTABLES and not _has_listing(context.node)):
         advice = f". Save the output of nft list ruleset as {params['node_name']}.nft" if mode == NFTABLES else ""
         return Detection(params, {}, not_compared=f"kube-proxy runs in {mode} mode on this node, so there are no "
                                                   f"iptables rules to compare{advice}")
@@ -147,6 +150,13 @@ def _detect_saved(params: dict[str, Any], names: Sequence[str], context: RunCont
     if params["tcp_be_liberal"] is None:
         params["tcp_be_liberal"] = mode == IPTABLES and accepts_invalid_packets(_texts(context))
     return _combine(params, names, _rules_and_cluster(params, found, objects, warnings), objects, warnings)
+
+
+def _has_listing(node: NodeState) -> bool:
+    with suppress(BackendError):
+        node.table_text(IPV4, TABLE)
+        return True
+    return False
 
 
 def _read_objects(params: Mapping[str, Any], warnings: list[str]) -> list[Any] | None:

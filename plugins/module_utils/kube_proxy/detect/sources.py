@@ -110,6 +110,20 @@ def supported_versions(text: str, warnings: list[str]) -> list[str]:
     return [version]
 
 
+def layout_of(given: object) -> str:
+    """Return the name of the version that a user has typed, or ``auto``. Raises ``ValueError``."""
+    # YAML reads 1.30 as the number 1.3.
+    text = re.sub(r"^1\.\d$", r"\g<0>0", str(given).strip())
+    if text == "auto" or text in PROXY_VERSIONS:
+        return text
+    unsupported: list[str] = []
+    found = supported_versions(text, unsupported) if re.fullmatch(r"v?1\.\d+(?:\.\d+)?(?:[-+][\w.+-]*)?", text) else []
+    if unsupported or not found:
+        raise ValueError(f"{LAYOUT}: {short_repr(given)} is neither auto nor a version of kube-proxy from {_MINORS[0]} "
+                         f"to {_MINORS[-1]}, such as 1.30 or v1.30.2")
+    return found[0]
+
+
 def _conflict(option: str, value: object, origin: str, other: object, other_origin: str) -> str:
     return (f"{option}: {short_repr(value)} is used ({origin}), but the {other_origin} has {short_repr(other)}. "
             f"Set {option} if that is wrong")

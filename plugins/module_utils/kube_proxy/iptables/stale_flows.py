@@ -50,7 +50,7 @@ def _frontends(tables: Chains) -> dict[Endpoint, Frontend]:
             continue
         comment = _COMMENT.search(rule)
         key = (address, int(port.group(1)))
-        endpoints = _endpoints(target_of(rule), tables, known)
+        endpoints = chain_endpoints(target_of(rule), tables, known)
         if key in frontends:
             endpoints |= frontends[key].endpoints
         frontends[key] = Frontend(endpoints, comment.group(1) if comment else "")
@@ -70,7 +70,7 @@ def _frontend_rules(tables: Chains) -> Iterator[tuple[str, str]]:
                 yield rule, NODE
 
 
-def _endpoints(chain: str, tables: Chains, known: dict[str, frozenset[Endpoint]]) -> frozenset[Endpoint]:
+def chain_endpoints(chain: str, tables: Chains, known: dict[str, frozenset[Endpoint]]) -> frozenset[Endpoint]:
     """Return the endpoints that a chain of nat leads to, directly or through other chains."""
     if chain in known:
         return known[chain]
@@ -82,7 +82,7 @@ def _endpoints(chain: str, tables: Chains, known: dict[str, frozenset[Endpoint]]
         if to:
             endpoints.add((to.group(1), int(to.group(2))))
         else:
-            endpoints |= _endpoints(target_of(rule), tables, known)
+            endpoints |= chain_endpoints(target_of(rule), tables, known)
     known[chain] = frozenset(endpoints)
     return known[chain]
 

@@ -10,6 +10,7 @@ import json
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import element_text
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, NftChain, NftSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
@@ -91,10 +92,10 @@ def table_diff(plan: TablePlan, name: str, owner_of: OwnerOf, limit: int = 0) ->
     for one in changes:
         if one.owner != owner:
             owner = one.owner
-            before += f"# {owner}\n"
-            after += f"# {owner}\n"
-        before += "".join(f"{one.place}: {line}\n" for line in one.removed)
-        after += "".join(f"{one.place}: {line}\n" for line in one.added)
+            before += f"# {printable(owner)}\n"
+            after += f"# {printable(owner)}\n"
+        before += "".join(printable(f"{one.place}: {line}") + "\n" for line in one.removed)
+        after += "".join(printable(f"{one.place}: {line}") + "\n" for line in one.added)
     return [{"before_header": name, "after_header": name, "before": before, "after": after}]
 
 

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import SetChange
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import (
     ChainWrite,
@@ -97,9 +98,7 @@ def _summary(name: str, lines: int, limit: int, text: str) -> dict[str, str]:
 
 def _text(heading: str, lines: Sequence[str]) -> str:
     # Both sides get the heading, so that the diff shows it as context above the changed lines.
-    text = "\n".join([heading, *lines]) + "\n"
-    # Comments of rules can have bytes that are not UTF-8. Ansible refuses results with them.
-    return text.encode(errors="backslashreplace").decode()
+    return "\n".join(map(printable, [heading, *lines])) + "\n"
 
 
 def _sections(table: TablePlan, titles: Mapping[str, str]) -> Iterator[_Section]:

@@ -18,6 +18,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text
 _comment = re.compile(r"\n#(.*)")
 #: The packet counters of a built-in chain.
 _counters = re.compile(r"(\n:\S+ [A-Z]+) \[\d+:\d+\](?=\n)")
+#: More than all comments of a rule have. Each has at most 256 characters.
+_MAX_QUOTED = 4096
 
 
 class Dump:
@@ -61,11 +63,19 @@ def parse(text: str) -> Tables:
 
     Raises ``SaveFormatError`` for an unknown line or a missing ``COMMIT``: the output may be incomplete.
     """
+    lines = iter(text.split("\n"))
+    try:
+        return _parse_lines(lines)
+    except SaveFormatError as error:
+        error.line = min(text.count("\n") - sum(1 for _line in lines), text.rstrip().count("\n")) + 1
+        raise
+
+
+def _parse_lines(lines: Iterator[str]) -> Tables:
     found: dict[str, tuple[dict[str, list[str]], dict[str, str]]] = {}
     name = ""
     chains: dict[str, list[str]] = {}
     policies: dict[str, str] = {}
-    lines = iter(text.split("\n"))
     for line in lines:
         first = line[:1]
         if first in ("-", "["):
@@ -99,9 +109,10 @@ def parse(text: str) -> Tables:
 
 def _join_lines(line: str, lines: Iterator[str]) -> str:
     """Append following lines until no quote is open: comments of foreign rules may contain line feeds."""
+    start = len(line)
     while not outside_quotes(line):
         following = next(lines, None)
-        if following is None:
+        if following is None or len(line) - start > _MAX_QUOTED:
             raise SaveFormatError(f"the output of iptables-save ends inside a quoted text: {line[:200]!r}")
         line += "\n" + following
     return line

@@ -1,0 +1,62 @@
+---
+# Audits all nodes as verify.yml does, and saves the cluster and the states of the nodes in one archive without secrets.
+# verify.yml and explain.yml give the same results from it on any machine. Changes nothing on the nodes, and fails only
+# if a node could not be read.
+#
+#   ansible-playbook -i cluster.nodenet.yml metal.nodenet.collect
+#
+# Variables: those of verify.yml that concern the audit of running nodes, and
+#
+#   nodenet_archive  the path of the archive (default: collected.tar.gz in nodenet_dir)
+- name: Read the cluster
+  hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
+  gather_facts: false
+  any_errors_fatal: true
+  vars_files:
+    - vars/fleet.yml
+  vars:
+    fleet_ignore_plan: true
+    fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 }}"
+  tasks:
+    - name: Read the cluster
+      ansible.builtin.import_tasks: tasks/read_cluster.yml
+
+- name: Audit all nodes
+  hosts: "{{ nodenet_hosts | default('all') }}"
+  gather_facts: false
+  become: true
+  vars_files:
+    - vars/fleet.yml
+  vars:
+    fleet_ignore_plan: true
+    fleet_audit: true
+    fleet_dest: "{{ fleet_dir }}"
+  tasks:
+    - name: Audit the node
+      block:
+        - name: Compare the node with the cluster
+          metal.nodenet.node_audit:
+            snapshot: "{{ fleet_snapshot }}"
+            collect: true
+            tolerance: "{{ nodenet_recheck_delay | default(omit) }}"
+      rescue:
+        - name: Save the error
+          ansible.builtin.import_tasks: tasks/save_error.yml
+
+    - name: Report
+      ansible.builtin.import_tasks: tasks/report.yml
+
+    - name: Write the archive
+      metal.nodenet.collect_archive:
+        snapshot: "{{ fleet_snapshot }}"
+        cluster: "{{ fleet_source }}"
+        hosts: "{{ ansible_play_hosts_all }}"
+        dest: "{{ nodenet_archive | default(fleet_dir ~ '/collected.tar.gz') | expanduser | realpath }}"
+      run_once: true
+      register: fleet_archive
+
+    - name: Fail if a node could not be read
+      ansible.builtin.fail:
+        msg: "{{ fleet_archive.path }} lacks {{ fleet_archive.missing_hosts | metal.nodenet.compact_hosts }}"
+      run_once: true
+      when: fleet_archive.missing_hosts | length > 0

@@ -1,0 +1,58 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Action plugin ``collect_archive``. It runs on the controller and does not connect to the host of the task."""
+
+from __future__ import annotations
+
+import json
+import os
+from typing import Any
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.modules.collect_archive import DOCUMENTATION
+from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.collect import objects_to_collect, write_archive
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import beside_snapshot, read_pod_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
+from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors
+
+
+class ActionModule(ActionBase):
+    """Write the cluster and the states that ``node_audit`` has kept to one archive."""
+
+    TRANSFERS_FILES = False
+    _requires_connection = False
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Write the archive and return the module's result."""
+        super().run(tmp, task_vars)
+        _result, arguments = self.validate_argument_spec(argument_spec=documented_arguments(DOCUMENTATION))
+        options = json.loads(json.dumps(arguments, default=str))
+        snapshot, path = options["snapshot"], os.path.abspath(options["dest"])
+        if not snapshot.get("path"):
+            raise AnsibleActionFail("snapshot: it is not a result of cluster_snapshot. Set nodenet_cluster_file or "
+                                    "nodenet_cluster_api, or use the inventory plugin metal.nodenet.cluster")
+        try:
+            names = read_pod_names(beside_snapshot(snapshot["path"]), snapshot["sha256"])
+            objects = objects_to_collect(load_items(snapshot["path"]), names, self._pods(options["cluster"]))
+            with file_errors("dest"):
+                missing = write_archive(path, objects, options["hosts"])
+        except ClusterFileError as error:
+            raise AnsibleActionFail(str(error)) from None
+        Display().display(f"Archive: {path}")
+        return {"changed": True, "path": path, "missing_hosts": missing}
+
+    def _pods(self, source: dict[str, Any]) -> list[Any]:
+        if source.get("api") is None:
+            return source.get("objects") or load_cluster(find_on_controller(self, "file", source.get("file") or []))
+        try:
+            return read_api(**{"page_size": 500, "timeout": 60, **source["api"], "kinds": ["Pod"]}, warnings=[])[1]
+        except ClusterFileError as error:
+            Display().warning(f"{error}. In this archive, explain knows only the pods that are endpoints")
+            return []

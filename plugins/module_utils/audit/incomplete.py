@@ -1,0 +1,124 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Checks what can be checked if saved files lack Services, EndpointSlices or tables, as most support bundles do.
+
+The node's own rules stand in for the objects. So they are not compared, but other rules that break them are found.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosis import diagnose, sysctl_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, missing_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, cluster_for
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, read_cluster
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.programmed import (
+    ProgrammedPort,
+    ports_in_rules,
+    ports_in_table,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import merge_backends
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+
+
+def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[dict[str, Any], list[Finding]] | None:
+    """Return a result and further findings; None if nothing is missing. Raises ``NetfilterError``, ``ValueError``."""
+    if comparison.module is not KUBE_NAT_CHAINS:
+        reason = _lacking_rules(node, comparison.module.tables)
+        return ({"changed": False, "not_compared": reason, "warnings": []}, []) if reason else None
+    objects, params = comparison.objects, comparison.params
+    kinds = [] if objects is None or params["allow_empty"] else missing_kinds(objects, ("Service", "EndpointSlice"))
+    is_nftables = TABLE in node.table_names()
+    reasons = [*([describe_missing("the input", kinds, objects or ())] if kinds else ()),
+               *filter(None, [] if is_nftables else [_lacking_rules(node, TABLES)])]
+    if not reasons:
+        return None
+    ports = _programmed(node, is_nftables)
+    findings = list(sysctl_findings(node))
+    if ports:
+        cluster = read_cluster(objects or (), list(PROXY_VERSIONS.values())[-1])
+        findings += _missing_services(cluster, ports)
+        findings += _diagnose(comparison, node, is_nftables, ports, cluster)
+        reasons.append(f"Only the {sum(map(len, ports.values()))} service ports in the node's own rules were checked")
+    return {"changed": False, "not_compared": ". ".join(reasons), "warnings": list(node.warnings)}, findings
+
+
+def _lacking_rules(node: NodeState, tables: Sequence[str]) -> str:
+    """Return which iptables rules a support bundle lacks; empty if it has these tables."""
+    try:
+        found = merge_backends(node.dumps(IPV4)) if node.bundle else tables
+    except BackendError as error:
+        return f"{error}. metal.nodenet.collect saves all that an audit needs"
+    missing = [name for name in tables if name not in found]
+    return f"{node.bundle} lacks the iptables table {' and '.join(missing)} of this node" if missing else ""
+
+
+def _programmed(node: NodeState, is_nftables: bool) -> dict[str, list[ProgrammedPort]]:
+    """Return the service ports of each family whose service rules were saved."""
+    ports = {}
+    for family in FAMILIES:
+        with suppress(BackendError):
+            if is_nftables:
+                ports[family] = list(ports_in_table(node.table(family, TABLE) or EMPTY_TABLE))
+            else:
+                ports[family] = [one for dump in node.dumps(family).values() if dump.tables.keys() >= {"nat", "filter"}
+                                 for one in ports_in_rules(dump.tables)]
+    return {family: found for family, found in ports.items() if found}
+
+
+def _missing_services(cluster: Cluster, ports: Mapping[str, Sequence[ProgrammedPort]]) -> Iterator[Finding]:
+    served = {(one.cluster_ip, one.protocol, one.port) for found in ports.values() for one in found}
+    names = sorted({one.name for family in ports for one in cluster.ports[family]
+                    if (one.cluster_ip, one.key.protocol, one.port) not in served})
+    if names:
+        yield finding("missing", KUBE_NAT_CHAINS.name, "missing", names)
+
+
+def _diagnose(comparison: Comparison, node: NodeState, is_nftables: bool,
+              ports: Mapping[str, Sequence[ProgrammedPort]], cluster: Cluster) -> Iterator[Finding]:
+    name = comparison.params["node_name"] or node.hostname()
+    if name not in cluster.nodes:
+        yield finding("not-diagnosed", "", "delivery is not checked, because the addresses of the node and of its pods "
+                                           "are unknown without its Node object")
+    others = [one for one in comparison.objects or () if one["kind"] not in ("Service", "EndpointSlice")]
+    for family, found in ports.items():
+        params = {**comparison.params, "node_name": name, "families": [family], "allow_empty": True,
+                  "mode": NFTABLES if is_nftables else IPTABLES}
+        context = RunContext(RunOptions.from_params(params, check_mode=True), (), node)
+        objects = [*others, *_as_objects(found, family)]
+        detected = comparison.module.detect(params, context, EarlierRuns({}, frozenset()), objects)
+        yield from diagnose(detected, cluster_for(detected.params, objects, []), context, ())
+
+
+def _as_objects(ports: Sequence[ProgrammedPort], family: str) -> Iterator[dict[str, Any]]:
+    """Yield the Services and EndpointSlices that lead to these ports."""
+    services: dict[str, dict[str, Any]] = {}
+    for index, one in enumerate({one.name: one for one in ports}.values()):
+        service, _colon, port_name = one.name.partition(":")
+        namespace, _slash, name = service.partition("/")
+        port = {"name": port_name, "protocol": one.protocol.upper()}
+        services.setdefault(service, {"kind": "Service", "metadata": {"namespace": namespace, "name": name}, "spec": {
+            "clusterIP": one.cluster_ip, "ports": []}})["spec"]["ports"].append({**port, "port": one.port})
+        for number in {number for _address, number in one.endpoints}:
+            yield {"kind": "EndpointSlice", "addressType": family.replace("ip", "IP"), "metadata": {
+                "namespace": namespace, "name": f"{name}-{index}-{number}",
+                "labels": {"kubernetes.io/service-name": name}},
+                "ports": [{**port, "port": number}],
+                "endpoints": [{"addresses": [address]} for address, own in sorted(one.endpoints) if own == number]}
+    yield from services.values()

@@ -1,0 +1,106 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads any file that a user provides. Compression and encoding are recognised by content."""
+
+from __future__ import annotations
+
+import json
+import os
+import zlib
+from collections.abc import Iterator
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
+
+GZIP_MAGIC = b"\x1f\x8b"
+NO_MEMORY = "does not fit into the memory of this process"
+_OTHER_MAGIC = {b"\xfd7zXZ\0": "xz", b"BZh9": "bzip2", b"\x28\xb5\x2f\xfd": "zstd", b"PK\x03\x04": "zip"}
+#: Bytes that are decompressed in one step. They can expand by a factor of 1,000.
+_STEP = 1 << 14
+
+
+class InputError(ValueError):
+    """A file that cannot be used. The message continues a sentence that begins with the name of the file."""
+
+    def __init__(self, problem: str, line: int = 0) -> None:
+        super().__init__(f"cannot be read at line {line}: {problem}" if line else problem)
+
+
+class InputFile(NamedTuple):
+    """A file, which may have been taken out of an archive."""
+
+    path: str
+    #: Its name in messages.
+    title: str
+
+
+def read_bytes(path: str) -> bytes:
+    """Return the content of a file as it is. Raises :class:`InputError`."""
+    try:
+        with open(path, "rb") as file:
+            size = os.fstat(file.fileno()).st_size
+            # A pipe has no size.
+            parts = [file.read(size)] if size <= limits.FILE_BYTES else []
+            while size <= limits.FILE_BYTES and (part := file.read(1 << 20)):
+                parts.append(part)
+                size += len(part)
+    except OSError as error:
+        raise InputError(f"cannot be read: {error.strerror}") from None
+    if size > limits.FILE_BYTES:
+        raise InputError(f"has more than {limits.FILE_BYTES} bytes")
+    return b"".join(parts)
+
+
+def to_utf8(data: bytes) -> bytes:
+    """Return content without compression, byte order mark and carriage returns. Raises :class:`InputError`."""
+    for magic, name in _OTHER_MAGIC.items():
+        if data.startswith(magic):
+            raise InputError(f"is compressed with {name}. Unpack it, or use gzip")
+    try:
+        if data.startswith(GZIP_MAGIC):
+            data = _gunzip(data)
+        encoding = json.detect_encoding(data)
+        if encoding != "utf-8":
+            data = data.decode(encoding).encode()
+    except UnicodeError:
+        raise InputError(f"is not valid text. It begins like {encoding}, but is damaged or cut off") from None
+    except MemoryError:
+        raise InputError(NO_MEMORY) from None
+    if b"\r" in data:
+        # A terminal inside a terminal doubles the carriage return.
+        data = data.replace(b"\r\r\n", b"\n").replace(b"\r\n", b"\n").replace(b"\r", b"\n")
+    return data
+
+
+def read_text(path: str) -> str:
+    """Return the text in a file. Bytes that are not UTF-8 are kept. Raises :class:`InputError`."""
+    return to_utf8(read_bytes(path)).decode("utf-8", "surrogateescape")
+
+
+def _gunzip(data: bytes) -> bytes:
+    """Decompress data. Large content is only measured at first, so that a refusal needs little memory."""
+    parts, size, kept = [], 0, limits.FILE_BYTES // 8
+    for part in _inflate(data):
+        size += len(part)
+        if size > limits.FILE_BYTES:
+            raise InputError(f"has more than {limits.FILE_BYTES} bytes after decompression")
+        if size <= kept:
+            parts.append(part)
+    return b"".join(parts if size <= kept else _inflate(data))
+
+
+def _inflate(data: bytes) -> Iterator[bytes]:
+    stream = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
+    try:
+        for start in range(0, len(data), _STEP):
+            rest = data[start:start + _STEP]
+            while rest := rest.lstrip(b"\0") if stream.eof else rest:
+                if stream.eof:
+                    stream = zlib.decompressobj(wbits=zlib.MAX_WBITS | 16)
+                yield stream.decompress(rest)
+                rest = stream.unused_data
+    except zlib.error as error:
+        raise InputError(f"cannot be read: {error}") from None
+    if not stream.eof:
+        raise InputError("cannot be read: the gzip data is incomplete")

@@ -1,0 +1,62 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads from kube-proxy's rules which cluster IPs a node serves, for an audit that lacks the objects of the cluster."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows import chain_endpoints
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import (
+    CLUSTER_IPS,
+    NO_ENDPOINT_SERVICES,
+    SERVICE_IPS,
+    service_in,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+
+_cluster_ip_rule = re.compile(r'-d (\S+)/\d+ -p (\w+) -m comment --comment "(\S+/\S+) '
+                              r'(?:cluster IP|has no (?:local )?endpoints)" -m \w+ --dport (\d+) ').match
+_frontend = re.compile(r"(\S+) \. (\w+) \. (\d+)").fullmatch
+_targets = re.compile(r"(?: to| :) \[?([0-9a-f.:]+?)\]?(?: \. |:)(\d+)(?=[ ,]|$)").findall
+_gotos = re.compile(r"goto ([^\s,]+)").findall
+
+
+class ProgrammedPort(NamedTuple):
+    """A service port as the rules have it."""
+
+    #: ``namespace/name:port``
+    name: str
+    protocol: str
+    cluster_ip: str
+    port: int
+    endpoints: Collection[tuple[str, int]]
+
+
+def ports_in_rules(tables: Tables) -> Iterator[ProgrammedPort]:
+    """Yield the service ports of iptables mode."""
+    chains = {name: table.chains for name, table in tables.items()}
+    for table in ("nat", "filter"):
+        for rule in chains.get(table, {}).get("KUBE-SERVICES", ()):
+            if found := _cluster_ip_rule(rule):
+                yield ProgrammedPort(found[3], found[2], found[1], int(found[4]),
+                                     chain_endpoints(target_of(rule), chains, {}))
+
+
+def ports_in_table(table: NftTable) -> Iterator[ProgrammedPort]:
+    """Yield the service ports of nftables mode."""
+    def reached(text: str) -> str:
+        return " ".join(rule for name in _gotos(text) if name in table.chains for rule in table.chains[name].rules)
+
+    addresses, *maps = (table.sets[name].elements if name in table.sets else {}
+                        for name in (CLUSTER_IPS, SERVICE_IPS, NO_ENDPOINT_SERVICES))
+    for key, value in (pair for elements in maps for pair in elements.items()):
+        found, rules = _frontend(key), reached(value)
+        if found and found[1] in addresses and service_in(value):
+            yield ProgrammedPort(service_in(value), found[2], found[1], int(found[3]),
+                                 {(address, int(port)) for address, port in _targets(f"{rules} {reached(rules)}")})

@@ -1,0 +1,109 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds the saved state of a node in a directory or an archive."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Sequence
+from typing import NamedTuple
+
+import ansible.constants as C
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError, InputFile, read_text
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import (
+    COMMANDS,
+    NodeFiles,
+    SavedState,
+    find_node_files,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import read_collected
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import Member, has_members, members_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts import ADDRESSES, COLLECTED, HOSTNAME
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.nodes import describe_nodes, internal_ip
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import objects_in
+from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
+
+
+class SavedNode(NamedTuple):
+    """The files of one node."""
+
+    #: The directory or archive, followed by the name of the node.
+    path: str
+    files: NodeFiles
+    #: The support bundle that has them, or that should have them.
+    bundle: str = ""
+
+    @property
+    def collected(self) -> InputFile | None:
+        """The file of the playbook ``collect``, if there is one."""
+        return self.files[COLLECTED][0] if COLLECTED in self.files else None
+
+    def state(self) -> NodeState:
+        """Return the state. Raises ``ValueError`` and ``NetfilterError``."""
+        if self.collected:
+            return CapturedState(read_collected(self.collected).states[-1])
+        return SavedState(self.path, self.files, self.bundle)
+
+
+def find_node(source: str, node: str) -> SavedNode:
+    """Return the files of a node, which may be none. Raises ``ClusterFileError``."""
+    path = os.path.join(source, node)
+    files = find_node_files(path)
+    if files or not os.path.exists(source):
+        return SavedNode(path, files)
+    if not has_members(source):
+        raise ClusterFileError(f"saves: {source} is neither a directory nor a tar or zip archive")
+    nodes, has_bundle = _nodes(source)
+    # A host name can have a domain that the Node lacks, or the reverse.
+    members = nodes.get(node) or [one for name, found in nodes.items() for one in found
+                                  if one.bundle and (name.startswith(f"{node}.") or node.startswith(f"{name}."))]
+    members = [one for one in members if not one.bundle] or members
+    places = sorted({one.bundle or os.path.dirname(one.file.title) for one in members})
+    if len(places) > 1:
+        raise ClusterFileError(f"saves: {places[0]} and {places[1]} both have files of {node}. Use one of them")
+    return SavedNode(path, {part: [one.file for one in members if one.part == part]
+                            for part in {one.part for one in members}},
+                     members[0].bundle if members else source * has_bundle)
+
+
+def saved_nodes(source: str) -> list[str]:
+    """Return the names of the nodes whose files a directory or an archive has. Raises ``ClusterFileError``."""
+    return sorted(_nodes(source)[0]) if has_members(source) else []
+
+
+def _nodes(source: str) -> tuple[dict[str, list[Member]], bool]:
+    """Return the files by node, and whether there is a support bundle."""
+    def index(_folder: str) -> tuple[dict[str, list[Member]], bool]:
+        members = members_of(source)
+        parts = [one for one in members if one.part in (*COMMANDS, COLLECTED)]
+        hosts = {bundle: _host_of(bundle, [one for one in members if one.bundle == bundle])
+                 for bundle in {one.bundle for one in parts if not one.node}}
+        nodes: dict[str, list[Member]] = {}
+        for one in parts:
+            nodes.setdefault(one.node or hosts[one.bundle], []).append(one)
+        return nodes, any(one.bundle for one in members)
+
+    return once_per_run(C.DEFAULT_LOCAL_TMP, "nodes", [source], index)
+
+
+def _host_of(bundle: str, members: Sequence[Member]) -> str:
+    """Return the node on which a bundle was made."""
+    for one in (one for one in members if one.part in (HOSTNAME, ADDRESSES)):
+        try:
+            text = read_text(one.file.path).lower()
+        except InputError as error:
+            raise ClusterFileError(f"saves: {one.file.title} {error}") from None
+        names = re.findall(r'(?m)(?:^|"name": *")([a-z0-9][a-z0-9.-]*)(?:$|")', text)
+        if one.part == ADDRESSES:
+            addresses = set(re.findall(r"inet6? (?:addr: ?)?([0-9a-f.:]+)", text))
+            names = [node["name"] for node in describe_nodes(bundle, objects_in(members, []))
+                     if internal_ip(node) in addresses]
+        if names:
+            return str(names[0])
+    raise ClusterFileError(f"saves: {bundle} does not tell on which node it was made. Copy its rules to files such as "
+                           "NODE.iptables-save")
