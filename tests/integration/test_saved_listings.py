@@ -65,7 +65,7 @@ def test_listings_of_firewalls_give_the_same_traces(nft_node, tmp_path, path):
     def verdicts(*options):
         (tmp_path / "n.nft").write_text(nft_node.exec("nft", *options, "list", "ruleset"))
         state = SavedState(str(tmp_path / "n"))
-        return [sorted({end["verdict"] for end in trace_state(state, {
+        return [sorted({end["result"] for end in trace_state(state, {
             "source": source, "destination": destination, "destination_port": port, "in_interface": "eth0",
             "out_interface": "cni0", "node_addresses": ["192.0.2.11"]})["ends"]})
             for source in ("192.0.2.50", "10.244.1.5") for destination in ("192.0.2.11", "10.244.2.5")

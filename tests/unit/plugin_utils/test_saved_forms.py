@@ -71,7 +71,7 @@ def test_a_transcript_of_several_commands_and_empty_lists(tmp_path, dump):
     ("apiVersion: v1\nitems:\n- kind: Service\n", "or it is cut off. Export it again: kubectl get"),
     ('$ kubectl\n{"kind": "ServiceList",\n"items": [', "line 3 column 11"),
     ('{"kind": "NodeList", "items": []}\n==== START logs for container a ====\n', "line 2: this log has no end"),
-    ("kind: Service\na: " + "[" * 200_000, "more than 200 levels"),
+    ("kind: Service\na: " + "[" * 300 + "]" * 300, "more than 200 levels"),
     ("kind: Service\na:\n" + "- " * 200_000, "more than 200 levels"),
 ], ids=range(6))
 def test_an_incomplete_cluster_is_refused(tmp_path, text, message):

@@ -13,7 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.files.content import
 
 _chain = re.compile(r"Chain (\S+) \((?:policy (\w+))?").match
 _ADDRESS = r"(!?[0-9a-f]*[.:][0-9a-f.:/]*)"
-_rule = re.compile(r"(?:\d+ +)?\d+[KMGT]? +\d+[KMGT]? (?:(\S+?)(?: +|(?=!))| {9,10})(!?[\w-]+?) *(--|[-!]f| ) *"
+_rule = re.compile(r"(?:\d+ +)?\d+[KMGT]? +\d+[KMGT]? (?:(\S+?)(?: +|(?=!))| {9,11})(!?[\w-]+?) *(--|[-!]f| ) *"
                    rf"(!?[^\s!]+)(?: +|(?=!))(!?[^\s!]+)(?: +|(?=!)){_ADDRESS}(?: +|(?=!)){_ADDRESS}").match
 #: The columns before the matches have at most so many characters.
 _COLUMNS = 250

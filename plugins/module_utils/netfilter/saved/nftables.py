@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
 from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import is_terminal_line
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import duration
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.nftables_json import listing_of_json
 
 _MIXED_WARNING = re.compile(r"# Warning: table \S{1,9} \S{1,256} is managed by iptables-nft, do not touch!\n")
@@ -64,6 +65,8 @@ def read_nftables(text: str, skipped: list[int]) -> dict[str, str]:
         elif is_terminal_line(line) or _table(line) or line in ("...", "…", "[...]") or (
                 depth == 1 and not (_is_object(line) or line.startswith(("flags ", "comment ")))):
             raise InputError(f"not a line of a table as nft lists it: {short_repr(line)}", number)
+        elif seconds := re.fullmatch(r"timeout ([1-9][0-9]{0,9})s", line):
+            line = f"timeout {duration(int(seconds[1]))}"
         elif line.startswith(("type ", "typeof ")):
             types = line.partition(" ")[2].partition(" : ")[0].split(" . ")
         else:
