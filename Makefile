@@ -32,7 +32,7 @@ export PYTHONWARNINGS := ignore:DSA is deprecated
 unexport PYTHONDONTWRITEBYTECODE
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test slow test-all lint molecule matrix versions lab live record mutations fuzz bench setup clean
+.PHONY: help demo test slow test-all lint molecule matrix versions lab vm live record mutations fuzz bench setup clean
 
 help:
 	@echo "make demo       Show what the collection does, on a simulated node. 1 minute, needs root"
@@ -46,7 +46,8 @@ help:
 	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. 2 hours, needs root"
 	@echo "make versions   Test the newest ansible-core, and a node with the oldest Python. 10 minutes, needs root"
 	@echo "make lab        Test over SSH on a real API server and three nodes with kube-proxy. Needs root and micromamba"
-	@echo "make live       Run make lab, and test beside the real kube-proxy, API server and Felix. Needs the same"
+	@echo "make vm         Test IPVS mode, and apply without loaded modules, on Debian's kernel in QEMU. Needs the same"
+	@echo "make live       Run both, and test beside the real kube-proxy, API server and Felix. Needs the same"
 	@echo "                Other versions of kube-proxy: PROXY=\"1.30.3 1.32.3\""
 	@echo "                Felix, and versions that conda-forge lacks: NODENET_BINARIES=DIRECTORY, see docs/testing.md"
 	@echo "make record     Record the rules of the real kube-proxy for tests/conformance, and audit them: PROXY=1.34.3"
@@ -94,7 +95,12 @@ lab:
 	@$(TOP)/tests/tools/setup.sh lab
 	@$(VENV)/bin/pytest -q $(TOP)/tests/lab
 
-live: lab
+vm:
+	@$(TOP)/tests/tools/setup.sh vm
+	@cd $(TOP)/tests && python -c 'from live.binaries import binary; binary("kube-proxy")'
+	@$(TOP)/tests/tools/vm.sh pytest -q tests/vm
+
+live: lab vm
 	@NODENET_LIVE_VERSIONS="$(PROXY)" pytest -q $(TOP)/tests/live
 
 record:

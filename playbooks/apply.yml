@@ -28,7 +28,7 @@
 #                                   Failed probes are repeated: retries (3), delay (2 seconds)
 #   nodenet_probe_tasks             path of a file with tasks that must succeed, too
 - name: Read the cluster
-  hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
   gather_facts: false
   any_errors_fatal: true
   vars_files:
@@ -47,7 +47,7 @@
       ansible.builtin.import_tasks: tasks/check_input.yml
 
 - name: Check that no node has changed since the plan
-  hosts: "{{ nodenet_hosts | default('all') }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
   gather_facts: false
   become: true
   vars_files:
@@ -67,7 +67,7 @@
           run_once: true
 
 - name: Apply
-  hosts: "{{ nodenet_hosts | default('all') }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
   gather_facts: false
   become: true
   max_fail_percentage: 0

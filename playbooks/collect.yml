@@ -9,26 +9,28 @@
 #
 #   nodenet_archive  the path of the archive (default: collected.tar.gz in nodenet_dir)
 - name: Read the cluster
-  hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
   gather_facts: false
   any_errors_fatal: true
   vars_files:
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
+    fleet_reads_only: true
     fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 }}"
   tasks:
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
 - name: Audit all nodes
-  hosts: "{{ nodenet_hosts | default('all') }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
   gather_facts: false
   become: true
   vars_files:
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
+    fleet_reads_only: true
     fleet_audit: true
     fleet_dest: "{{ fleet_dir }}"
   tasks:

@@ -15,7 +15,7 @@
 #   follow_conntrack_timeouts     default here: those of kube-proxy
 #   follow_state                  absent removes the service and its token from the nodes. The account stays
 - name: Follow the cluster
-  hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
   gather_facts: false
   become: true
   vars:

@@ -11,7 +11,7 @@
 #   nodenet_hosts    the hosts that must have a result (default all)
 #   nodenet_dir      directory for the report (default .nodenet, beside the inventory)
 - name: Merge the results of all slices
-  hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
   gather_facts: false
   vars_files:
     - vars/fleet.yml

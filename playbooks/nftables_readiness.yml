@@ -1,30 +1,32 @@
 ---
-# Lists what changes for each service and node when kube-proxy switches from iptables mode to nftables mode, and what to
-# do before. Fails if a node is not ready. Changes no rules, but stores the cluster file in the cache of the nodes.
+# Lists what changes for each service and node when kube-proxy switches from iptables or IPVS mode to nftables mode, and
+# what to do before. Fails if a node is not ready. Changes no rules, but stores the cluster file in the nodes' cache.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.nftables_readiness
 #
 # Variables: nodenet_hosts, those of plan.yml that tell the source of the cluster, node_name and node_state_dir.
 - name: Read the cluster
-  hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
   gather_facts: false
   any_errors_fatal: true
   vars_files:
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
+    fleet_reads_only: true
   tasks:
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
 - name: Compare both modes on all nodes
-  hosts: "{{ nodenet_hosts | default('all') }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
   gather_facts: false
   become: true
   vars_files:
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
+    fleet_reads_only: true
     fleet_readiness: true
   tasks:
     - name: Compare both modes

@@ -27,7 +27,7 @@
 #   nodenet_dir                       directory on the controller for snapshots and plans (default .nodenet, beside the
 #                                     inventory)
 - name: Read the cluster
-  hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
   gather_facts: false
   any_errors_fatal: true
   vars_files:
@@ -37,7 +37,7 @@
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
 - name: Plan the changes of all nodes
-  hosts: "{{ nodenet_hosts | default('all') }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
   gather_facts: false
   become: true
   vars_files:

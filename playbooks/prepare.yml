@@ -6,7 +6,7 @@
 #
 # Variables: nodenet_hosts; those of the roles metal.nodenet.node and metal.nodenet.prerequisites.
 - name: Prepare
-  hosts: "{{ nodenet_hosts | default('all') }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
   gather_facts: false
   become: true
   tasks:

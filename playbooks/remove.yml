@@ -8,7 +8,7 @@
 # Variables: nodenet_hosts; nodenet_serial, see apply.yml; those of the role metal.nodenet.node, with the same values as
 # for apply.yml.
 - name: Remove
-  hosts: "{{ nodenet_hosts | default('all') }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
   gather_facts: false
   become: true
   any_errors_fatal: true

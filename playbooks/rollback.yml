@@ -6,7 +6,7 @@
 #
 # Variables: nodenet_hosts; node_state_dir of the nodes.
 - name: Roll back
-  hosts: "{{ nodenet_hosts | default('all') }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
   gather_facts: false
   become: true
   vars_files:

@@ -17,13 +17,14 @@
 #   nodenet_saves          an archive of collect.yml, a support bundle, or a directory with files such as
 #                          node-1.iptables-save. The nodes are not accessed then. See docs/files.md
 - name: Read the cluster
-  hosts: "{{ nodenet_hosts | default('all') if groups['all'] else 'localhost' }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
   gather_facts: false
   any_errors_fatal: true
   vars_files:
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
+    fleet_reads_only: true
     fleet_of_saves: "{{ nodenet_saves | default('') is truthy }}"
     fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 and not fleet_of_saves }}"
   tasks:
@@ -31,13 +32,14 @@
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
 - name: Audit all nodes
-  hosts: "{{ nodenet_hosts | default('all') }}"
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
   gather_facts: false
   become: true
   vars_files:
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
+    fleet_reads_only: true
     fleet_audit: true
     fleet_dest: "{{ fleet_dir }}"
   tasks:

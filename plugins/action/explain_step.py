@@ -30,6 +30,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.page import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.progress import Progress, States
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question, look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
+from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_node_name
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import print_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
@@ -144,4 +145,5 @@ class ActionModule(ActionBase):
         return {self._node_of(host): host for host in self._variables["ansible_play_hosts_all"]}
 
     def _node_of(self, host: str) -> str:
-        return str(self._variables["hostvars"][host].get("node_name") or host)
+        value = self._variables["hostvars"][host].get
+        return str(value("node_name") or kubespray_node_name(value) or host)

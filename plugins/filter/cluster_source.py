@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.filter.read_plan import read_plan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import is_kubespray, kubespray_api
 
 
 def cluster_source(given: Mapping[str, Any]) -> dict[str, Any]:
@@ -18,6 +19,8 @@ def cluster_source(given: Mapping[str, Any]) -> dict[str, Any]:
     if "file" in source:
         source["file"] = [os.path.realpath(os.path.expanduser(path)) for path in _paths(source["file"])]
     source = source or dict(given.get("inventory") or {})
+    if not source and is_kubespray(given.get("groups") or {}):
+        source = {"api": kubespray_api(given.get("inventory_dir") or "")}
     if source and given.get("plan"):
         return {"file": [os.path.join(given["snapshots"], f"cluster-{read_plan(given['plan'])['sha256']}.json.gz")]}
     return {**source, "select": given["select"]} if source and given.get("select") else source

@@ -7,6 +7,8 @@ DOCUMENTATION:
     - the metal.nodenet authors
   description:
     - The source is C(file), C(objects) or C(api). Without them it is C(inventory), the source of the inventory plugin.
+    - If C(groups) are those of kubespray, the last choice is the API, with C(artifacts/admin.conf) in C(inventory_dir)
+      or with the default kubeconfig.
     - If C(plan) is the path of a plan, its snapshot in the directory C(snapshots) replaces the source and C(select).
   options:
     _input:

@@ -35,7 +35,7 @@ description:
   - In nftables mode (O(mode)), the module creates the tables C(ip kube-proxy) and C(ip6 kube-proxy) instead. It changes
     only the elements, rules and chains that differ. For each family, all changes become effective at once.
   - If kube-proxy runs in IPVS mode, or not in the given O(mode), check mode reports no change, and RV(not_compared)
-    says why. Otherwise the module fails, unless O(takeover=true).
+    says why. Otherwise the module fails, unless O(takeover=true). M(metal.nodenet.node_audit) compares IPVS mode.
   - One run switches a node between iptables mode and nftables mode. If no kube-proxy runs, but the node has its rules
     of the other mode, the run first writes and verifies the new rules, and then removes the old ones. No connection
     fails meanwhile, and established connections keep their endpoints. If a step fails, the node gets its old rules

@@ -16,6 +16,7 @@ description:
   - The default mode of kube-proxy changes from iptables to nftables in Kubernetes 1.40. Some traffic is treated
     differently then. This module lists the services of the cluster and the properties of the node for which the switch
     makes a difference, and what to do before it. It changes nothing.
+  - The node can be in iptables mode or in IPVS mode.
   - Each finding disappears when its action is done. So a node without findings can be switched without a difference for
     new connections to services.
   - The module detects the version and the configuration of kube-proxy as M(metal.nodenet.kube_nat_chains) does.
@@ -49,7 +50,7 @@ requirements:
 notes:
   - Node ports on C(127.0.0.1) are not reported if kube-proxy has counted no packet to them since the node started. It
     counts since version 1.31, if the kernel supports that.
-  - Rules of a firewall in its own nftables table apply in both modes, so they make no difference.
+  - Rules of a firewall in its own nftables table apply in iptables mode as in nftables mode.
   - The comparison takes about 20 milliseconds for each address and port of a service.
 seealso:
   - name: Virtual IPs and Service Proxies
@@ -76,7 +77,8 @@ ready:
   returned: success
   type: bool
 mode:
-  description: The current mode of kube-proxy. With V(nftables), only stale rules of the other mode are reported.
+  description: The current mode of kube-proxy. With V(nftables), only stale rules of the other mode and sets that
+    crash its nft are reported.
   returned: success
   type: str
 findings:

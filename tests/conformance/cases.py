@@ -104,6 +104,11 @@ def all_cases(large: bool = False) -> list[Case]:
     return [Case(name, folders[name]) for name in sorted(folders)]
 
 
+def ipvs_recordings() -> list[tuple[Case, str]]:
+    """Return each case with each version that was recorded in IPVS mode."""
+    return [(Case(path.parent.name, (path.parent,)), path.stem) for path in sorted(_HERE.glob("ipvs/*/*.ipvsadm-save"))]
+
+
 def cluster_for(case: Case, version: str, second: bool = False) -> Cluster:
     """Return the cluster of a case as one kube-proxy version reads it."""
     return read_cluster(case.objects(second), PROXY_VERSIONS[version])

@@ -110,11 +110,12 @@ def test_a_failed_node_hides_no_result(fleet: Fleet, tmp_path: Path) -> None:
     set_host(fleet, "node2", ansible_python_interpreter="/usr/bin/python9")
     set_host(fleet, "node3", node_name="nod3")
     set_host(fleet, "node4", ansible_netns_name="nodenet-none")
-    pages = {"/configz": '{"kubeproxy.config.k8s.io": {}}', "/proxyMode": "ipvs", "/metrics": ""}
+    pages = {"/configz": '{"kubeproxy.config.k8s.io": {}}', "/proxyMode": "ipvs",
+             "/metrics": 'kubernetes_build_info{git_version="v1.28.5"} 1\n'}
     with kube_proxy(fleet.nodes["node5"], tmp_path, pages):
         run = fleet.playbook("verify").failed("Could not be checked: node[2-4]")
     text = " ".join(" ".join(table(run)).split())
-    assert re.search(r"\bok \S+ node1 not compared - node5 kube-proxy runs in ipvs mode on this node", text)
+    assert re.search(r"\bok \S+ node1 not compared - node5 kube-proxy 1.28 runs in ipvs mode on this node", text)
     assert "node2 The module interpreter '/usr/bin/python9' was not found. /bin/sh: 1: /usr/bin/python9: not" in text
     assert "node3 node_name: there is no Node 'nod3' (nearest of 5: node" in text
     assert "Set node_name to the name of this node in the cluster" in text

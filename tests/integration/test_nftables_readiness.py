@@ -177,7 +177,8 @@ def test_versions_and_modes_without_a_comparison(nft_node: Node, cluster: str, t
              "/metrics": 'kubernetes_build_info{git_version="v1.30.5"} 1\n'}
     with kube_proxy(nft_node, tmp_path, pages):
         assert set(report(nft_node, cluster)["counts"]) == {"kube_proxy_version", "localhost_node_port"}
-    with kube_proxy(nft_node, tmp_path, {**pages, "/proxyMode": "ipvs"}):
+    with kube_proxy(nft_node, tmp_path, {**pages, "/proxyMode": "ipvs",
+                                         "/metrics": pages["/metrics"].replace("1.30", "1.28")}):
         result = report(nft_node, cluster)
     assert (result["ready"], result["findings"]) == (False, [])
     assert [one["kind"] for one in result["not_checked"]] == ["mode"]

@@ -11,7 +11,7 @@ import shutil
 import signal
 import time
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -19,9 +19,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions 
 from live.binaries import KUBERNETES, binary
 from support.node import Node
 from support.programs import process
+from support.random_states import Case
 
 NFTABLES = "nftables"
-_SECONDS = 60
+_SECONDS = 240
+_MODES = {"cluster_cidr": "ClusterCIDR", "node_cidr": "NodeCIDR", "bridge_interface": "BridgeInterface",
+          "interface_prefix": "InterfaceNamePrefix"}
 _HAS_SYNCED = r"""exec 3<>/dev/tcp/127.0.0.1/10249 && printf 'GET /metrics HTTP/1.0\r\n\r\n' >&3 &&
     grep -q '^kubeproxy_sync_proxy_rules_last_timestamp_seconds.* [1-9]' <&3"""
 
@@ -53,16 +56,16 @@ def kube_proxy(one: Node, proxy: Proxy, folder: Path, node_name: str, **configur
 
     The block begins when kube-proxy has written rules. ``configuration``: fields of KubeProxyConfiguration.
     """
-    with start_kube_proxy(one, proxy, folder, node_name, **configuration):
+    with start_kube_proxy(one, proxy, folder, node_name, **configuration) as program:
         end = time.monotonic() + _SECONDS
         while one.status("bash", "-c", _HAS_SYNCED):
-            assert time.monotonic() < end, (folder / "log").read_text()[-5000:]
-            time.sleep(0.1)
+            assert time.monotonic() < end and program.poll() is None, (folder / "log").read_text()[-5000:]
+            time.sleep(0.3)
         yield
 
 
 @contextmanager
-def start_kube_proxy(one: Node, proxy: Proxy, folder: Path, node_name: str, **configuration: Any) -> Iterator[None]:
+def start_kube_proxy(one: Node, proxy: Proxy, folder: Path, node_name: str, **configuration: Any) -> Iterator[Any]:
     """Do the same without waiting for the rules. The tools that kube-proxy has started end with it."""
     (folder / "config.json").write_text(json.dumps({
         "apiVersion": "kubeproxy.config.k8s.io/v1alpha1", "kind": "KubeProxyConfiguration", "mode": proxy.mode,
@@ -78,9 +81,26 @@ def start_kube_proxy(one: Node, proxy: Proxy, folder: Path, node_name: str, **co
     with open(folder / "log", "a", encoding="utf-8") as log, process(
             one, command, stderr=log, env=environment, process_group=0) as program:
         try:
-            yield
+            yield program
         finally:
-            os.killpg(program.pid, signal.SIGKILL)
+            with suppress(ProcessLookupError):
+                os.killpg(program.pid, signal.SIGKILL)
+
+
+def configuration_of(case: Case) -> dict[str, Any]:
+    """Return kube-proxy's configuration for the options of a recording."""
+    config = case.config
+    return {
+        "clusterCIDR": ",".join(config.get("cluster_cidrs", [])),
+        "detectLocalMode": _MODES[config["detect_local"]],
+        "detectLocal": {"bridgeInterface": config.get("bridge_interface", ""),
+                        "interfaceNamePrefix": config.get("interface_prefix", "")},
+        "nodePortAddresses": config["nodeport_addresses"],
+        "iptables": {"masqueradeAll": config["masquerade_all"], "masqueradeBit": config["masquerade_bit"],
+                     "localhostNodePorts": config["localhost_nodeports"], "minSyncPeriod": "0.1s"},
+        "nftables": {"masqueradeAll": config["masquerade_all"], "minSyncPeriod": "0.1s"},
+        "ipvs": config.get("ipvs", {}),
+    }
 
 
 def backend_tools(backend: str, folder: Path) -> Path:

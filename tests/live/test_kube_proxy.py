@@ -20,30 +20,13 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from conformance.cases import Case, all_cases
-from live.kube_proxy import NFTABLES, PROXIES, Proxy, kube_proxy
+from live.kube_proxy import NFTABLES, PROXIES, Proxy, configuration_of, kube_proxy
 from support.cluster_api import cluster_api
 from support.node import Node, Result, node
 
 _CONVERGE_SECONDS = 30
-_MODES = {"cluster_cidr": "ClusterCIDR", "node_cidr": "NodeCIDR", "bridge_interface": "BridgeInterface",
-          "interface_prefix": "InterfaceNamePrefix"}
 _comment = re.compile(r"^#.*\n", re.MULTILINE)
 _counter = re.compile(r"\[\d+:\d+\]")
-
-
-def _configuration(case: Case) -> dict[str, Any]:
-    """Return kube-proxy's configuration for the options of a recording."""
-    config = case.config
-    return {
-        "clusterCIDR": ",".join(config.get("cluster_cidrs", [])),
-        "detectLocalMode": _MODES[config["detect_local"]],
-        "detectLocal": {"bridgeInterface": config.get("bridge_interface", ""),
-                        "interfaceNamePrefix": config.get("interface_prefix", "")},
-        "nodePortAddresses": config["nodeport_addresses"],
-        "iptables": {"masqueradeAll": config["masquerade_all"], "masqueradeBit": config["masquerade_bit"],
-                     "localhostNodePorts": config["localhost_nodeports"], "minSyncPeriod": "0.1s"},
-        "nftables": {"masqueradeAll": config["masquerade_all"], "minSyncPeriod": "0.1s"},
-    }
 
 
 def _audit(one: Node, objects: list[dict[str, Any]], node_name: str, folder: Path) -> Result:
@@ -81,7 +64,7 @@ def test_an_audit_beside_kube_proxy_finds_no_difference(case: Case, proxy: Proxy
             one.add_interface(name, addresses)
         with cluster_api(one, tmp_path / "pki") as api:
             api.replace(case.objects())
-            with kube_proxy(one, proxy, tmp_path, case.config["node"], **_configuration(case)):
+            with kube_proxy(one, proxy, tmp_path, case.config["node"], **configuration_of(case)):
                 for second in (False, True) if case.second_versions else (False,):
                     api.replace(case.objects(second))
                     result = _audit(one, case.objects(second), case.config["node"], tmp_path)

@@ -9,7 +9,7 @@
 # virtual environment $VENV, where a symbolic link makes this checkout the collection metal.nodenet.
 set -eu
 
-what=${1:?usage: setup.sh demo|bench|lint|test|lab|clean}
+what=${1:?usage: setup.sh demo|bench|lint|test|lab|vm|clean}
 top=$(cd "$(dirname "$0")/../.." && pwd -P)
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 PYTHON=${PYTHON:-python3}
@@ -50,6 +50,8 @@ install_debian_packages() {
         lint) commands="git:git shellcheck:shellcheck" ;;
         test) commands="$commands git:git shellcheck:shellcheck sysctl:procps ipset:ipset conntrack:conntrack
             nfacct:nfacct nft:nftables podman:podman chromium:chromium" ;;
+        vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
+            depmod:kmod qemu-system-x86_64:qemu-system-x86" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
             ssh:openssh-client sshd:openssh-server sudo:sudo /usr/bin/python3:python3" ;;
     esac
@@ -72,7 +74,7 @@ install_debian_packages() {
 
 install_python_packages() {
     set -- "$top/requirements.txt"
-    case $what in lint | test | lab) set -- "$@" "$top/tests/requirements.txt" ;; esac
+    case $what in lint | test | lab | vm) set -- "$@" "$top/tests/requirements.txt" ;; esac
     required=$(cat "$@")
     # The packages for the demo are a part of those for the tests, and so on.
     case $(cat "$stamp" 2>/dev/null) in "$required"*) return 0 ;; esac
@@ -121,7 +123,7 @@ link_checkout() {
 
 case $what in
     clean) clean ;;
-    demo | bench | lint | test | lab)
+    demo | bench | lint | test | lab | vm)
         install_debian_packages
         install_python_packages
         install_collections

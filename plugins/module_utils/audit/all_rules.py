@@ -13,6 +13,7 @@ from functools import partial
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import split_key
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import MOST_ROUTES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
@@ -49,8 +50,13 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) 
     routing = Routing(network, family) if family in network.get("routes", ()) else None
     if network and not routing:
         notes.append(f"Routes and sysctls are not evaluated, because the node has more than {MOST_ROUTES} routes")
+    servers = node.virtual_servers() or {}
+    if servers and not network:
+        # A virtual server gets packets only if the node has its address.
+        addresses = [*addresses, *([one for found in node.link_addresses().values() for one in found]
+                                   or [split_key(key)[1] for key in servers])]
     own = Addresses.of_node(node, family, addresses)
-    return RuleSet(family, tables, own, partial(_find_set, node), routing), notes
+    return RuleSet(family, tables, own, partial(_find_set, node), routing, servers), notes
 
 
 def _find_set(node: NodeState, name: str) -> CurrentSet | None:
@@ -68,9 +74,9 @@ def missing_parts(node: NodeState, rules: RuleSet) -> Iterator[str]:
         texts = [dump.text for dump in dumps]
         if len(dumps) == 1 and not node.network():
             yield from filter(None, [legacy_advice(dumps[0], rules.family)])
-    if "kube-ipvs0" in node.interfaces() or any("--match-set KUBE-CLUSTER-IP " in text or
-                                                "--match-set KUBE-6-CLUSTER-IP " in text for text in texts):
-        yield "kube-proxy is in IPVS mode. IPVS picks the endpoint after these rules, and is not evaluated"
+    if node.virtual_servers() is None and any(re.search(r"--match-set KUBE-(?:6-)?CLUSTER-IP ", one) for one in texts):
+        yield ("kube-proxy is in IPVS mode. IPVS picks the endpoint after these rules, and is not evaluated without "
+               "the output of ipvsadm -Sn")
     sets = {name for text in texts for name in re.findall(r"--match-set (\S+)", text) if not rules.find_set(name)}
     if sets:
         yield f"These ipsets are unknown without the output of ipset save: {one_line(', '.join(sorted(sets)))}"

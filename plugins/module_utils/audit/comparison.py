@@ -11,7 +11,10 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosis import diagnose
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs import compare_ipvs
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
     KUBE_NAT_CHAINS,
     cluster_for,
@@ -19,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module im
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
@@ -37,6 +41,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states imp
 
 #: Returns the desired rules for the detected options.
 Build = Callable[[Detection, RunContext], Dataplane]
+#: The same in IPVS mode: returns the cluster, and the ``recent`` states of ``compare_ipvs``.
+ReadIpvs = Callable[[Detection, "list[str]"], "tuple[Cluster, Sequence[Sequence[Sequence[Any]]]]"]
 
 
 class Comparison(NamedTuple):
@@ -49,11 +55,11 @@ class Comparison(NamedTuple):
     #: The user has not asked for this module. It is compared because the cluster has Calico.
     by_default: bool = False
 
-    def compare(self, node: NodeState, build: Build | None = None) -> dict[str, Any]:
+    def compare(self, node: NodeState, build: Build | None = None, ipvs: ReadIpvs | None = None) -> dict[str, Any]:
         """Return the module's result in check mode with all names, and its ``warnings``. An error is a result, too."""
         warnings: list[str] = []
         try:
-            result = self._compare(node, build or self._build, warnings)
+            result = self._compare(node, build or self._build, ipvs or _read_ipvs, warnings)
         except (NetfilterError, ValueError) as error:
             result = {"changed": False, "failed": True, "msg": str(error)}
         return {**result, "warnings": warnings}
@@ -67,7 +73,11 @@ class Comparison(NamedTuple):
             read.append((found, cluster_for(found.params, found.objects, warnings)))
             return provider_for(found.params, read[0][1], warnings, context)
 
-        result = self.compare(node, build if self._has_services else None)
+        def ipvs(found: Detection, warnings: list[str]) -> tuple[Cluster, Sequence[Any]]:
+            read.append((found, cluster_for(found.params, found.objects, warnings)))
+            return read[0][1], ()
+
+        result = self.compare(node, build if self._has_services else None, ipvs)
         return result, partial(self.diagnose, node, result, (), *read)
 
     @property
@@ -95,13 +105,15 @@ class Comparison(NamedTuple):
         if self.module is KUBE_NAT_CHAINS:
             params = {**params, "node_name": params["node_name"] or context.node.hostname()}
             reason = "" if earlier.params or params["takeover"] else _replaced_proxy(context)
+            if not reason and (found := detect_ipvs(params, context, earlier, self.objects)):
+                return found
         return Detection(params, not_compared=reason) if reason else detect_options(
             self.module, params, context, earlier, self.objects)
 
     def _build(self, found: Detection, context: RunContext) -> Dataplane:
         return self.module.build(found.params, found.objects, context)
 
-    def _compare(self, node: NodeState, build: Build, warnings: list[str]) -> dict[str, Any]:
+    def _compare(self, node: NodeState, build: Build, ipvs: ReadIpvs, warnings: list[str]) -> dict[str, Any]:
         context = RunContext(RunOptions.from_params(self.params, check_mode=True), self.module.tables, node)
         if self.by_default and not self._earlier_runs(node).params and not _expects_calico(context):
             warnings.append(Notice("calico-not-found", "the cluster has Calico, but this node has neither Felix nor "
@@ -109,12 +121,22 @@ class Comparison(NamedTuple):
                                    "false to leave them out"))
             return {"changed": False}
         found = self._detect(context)
-        result = result_of_run(found, context, warnings.append,
-                               lambda: run(context, partial(build, found, context), warnings.append).result)
+
+        def carry_out() -> dict[str, Any]:
+            if found.params.get("mode") != IPVS:
+                return run(context, partial(build, found, context), warnings.append).result
+            cluster, recent = ipvs(found, warnings)
+            return compare_ipvs(found.params, cluster, context, warnings, recent)
+
+        result = result_of_run(found, context, warnings.append, carry_out)
         if self.by_default and result["changed"]:
             warnings.append(Notice("calico-not-planned", "plan and apply leave Calico's rules out unless you set "
                                                          "node_calico_nat: true"))
         return result
+
+
+def _read_ipvs(found: Detection, warnings: list[str]) -> tuple[Cluster, Sequence[Any]]:
+    return cluster_for(found.params, found.objects, warnings), ()
 
 
 def earlier_runs_fact(module: str) -> str:
@@ -134,6 +156,6 @@ def _replaced_proxy(context: RunContext) -> str:
     node = context.node
     others = other_proxies(node)
     if not others or node.programs(PROXY_PROGRAMS) or TABLE in node.table_names() or any(
-            "\n-A KUBE-SVC-" in one.dump.text for one in context.rules_to_remove()):
+            "\n-A KUBE-SVC-" in one.dump.text or IPVS_SIGN in one.dump.text for one in context.rules_to_remove()):
         return ""
     return Notice("other-proxy", f"{describe(others)}, and there are no service rules of kube-proxy to compare")

@@ -8,24 +8,23 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs_view import IpvsView
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE, is_of_service
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, intersect, subtract
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
 
 
-def old_mode_findings(view: NodeView, node: NodeState) -> Iterator[Finding]:
+def old_mode_findings(view: NodeView) -> Iterator[Finding]:
     """Yield a finding for service rules of another mode. Packets still meet them, and nothing updates them."""
     models = view.rules.models
-    if view.is_nftables:
+    if view.is_nftables or isinstance(view, IpvsView):
         for name, table in view.rules.iptables.items():
             if any(chain.startswith("KUBE-SVC-") for chain in table.chains):
                 yield finding("old-mode", "", f"service rules of iptables mode are left over in table {name}")
-    elif TABLE in models and models[TABLE].base_chains and any(map(is_of_service, models[TABLE].chains)):
+    if not view.is_nftables and TABLE in models and models[TABLE].base_chains and any(
+            map(is_of_service, models[TABLE].chains)):
         yield finding("old-mode", "", f"service rules of nftables mode are left over in table {TABLE}")
-    if "kube-ipvs0" in node.interfaces():
-        yield finding("old-mode", "", "the interface kube-ipvs0 of IPVS mode is left over")
 
 
 def option_findings(view: NodeView) -> Iterator[Finding]:

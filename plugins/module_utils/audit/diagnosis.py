@@ -16,11 +16,16 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.configuration 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.delivery import delivery_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding, merge_subjects
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.flows import capacity_findings, flow_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs_view import IpvsView
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.routes import route_findings
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.view import NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.view import NodeView, pool_networks
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.old_state import (
+    find_old_ipvs,
+    may_have_ipvs,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, NFTABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
@@ -34,16 +39,16 @@ def diagnose(found: Detection, cluster: Cluster, context: RunContext, changing: 
     """
     node = context.node
     options = options_for(found.params, cluster, context)
-    pools = [str(one["spec"].get("cidr")) for one in found.objects or ()
-             if one.get("kind") == "IPPool" and isinstance(one.get("spec"), dict)
-             and "Workload" in (one["spec"].get("allowedUses") or ["Workload"])]
+    pools, mode = pool_networks(found.objects or ()), found.params["mode"]
     addresses = [*options.local_addresses, *options.node_ips.values()]
     findings = list(sysctl_findings(node))
+    if mode != IPVS and may_have_ipvs(context) and (old := find_old_ipvs(context, mode)):
+        findings.append(finding("old-ipvs", "", f"IPVS mode has left {old.describe()}"))
     for family in (one for one in context.families() if cluster.ports[one]):
         try:
             rules, notes = read_all_rules(node, family, addresses)
             findings += [finding("not-diagnosed", "", text) for text in notes]
-            view = NodeView(rules, cluster, options, found.params["mode"] == NFTABLES, pools)
+            view = (IpvsView if mode == IPVS else NodeView)(rules, cluster, options, mode == NFTABLES, pools)
             findings += _of_family(view, node, changing) if view.has_own_rules else ()
         except NetfilterError as error:
             findings.append(finding("not-diagnosed", "", f"{family}: {error}"))
@@ -61,7 +66,7 @@ def sysctl_findings(node: NodeState) -> Iterator[Finding]:
 
 def _of_family(view: NodeView, node: NodeState, changing: Collection[str]) -> Iterator[Finding]:
     routing = view.rules.routing
-    yield from old_mode_findings(view, node)
+    yield from old_mode_findings(view)
     yield from endpoint_findings(view, changing)
     if routing and not view.pod_routes:
         # Its CNI has not started, or the node is not meant to reach pods.
@@ -73,4 +78,5 @@ def _of_family(view: NodeView, node: NodeState, changing: Collection[str]) -> It
     yield from delivery_findings(view)
     if routing:
         yield from route_findings(view, routing)
-    yield from flow_findings(view, node, changing)
+    if not isinstance(view, IpvsView):
+        yield from flow_findings(view, node, changing)

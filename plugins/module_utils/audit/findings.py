@@ -55,6 +55,7 @@ CODES = {
     "old-flows": (WARNING, _DELETE_FLOWS),
     "conntrack-full": (WARNING, "Raise conntrack.maxPerCore of kube-proxy, or find what opens so many connections"),
     "old-mode": (WARNING, "Delete the rules of the other mode, or reboot the node"),
+    "old-ipvs": (WARNING, "Run metal.nodenet.ipvs_cleanup"),
     "competing-nat": (WARNING, "Delete the nat rules that are out of date"),
     "pod-route": (WARNING, "Check the CNI on both nodes"),
     "asymmetric-route": (WARNING, FIXES[REVERSE_PATH]),
@@ -66,6 +67,7 @@ CODES = {
     "no-endpoints": (NOTE, "Check the selector of the Service, and whether its pods are ready"),
     "default-route": (NOTE, "Check that the gateway has routes to the pods"),
     "uncertain": (NOTE, "Use metal.nodenet.explain with a real connection"),
+    "not-recorded": (NOTE, "If healthy nodes differ, report it with the archive of metal.nodenet.collect"),
     "not-diagnosed": (NOTE, "Provide what the message names, or test the services with connections"),
 }
 #: Several modules report these in the same words.

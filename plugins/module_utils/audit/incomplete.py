@@ -46,16 +46,24 @@ def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[dict[str,
     kinds = [] if objects is None or params["allow_empty"] else missing_kinds(objects, ("Service", "EndpointSlice"))
     is_nftables = TABLE in node.table_names()
     reasons = [*([describe_missing("the input", kinds, objects or ())] if kinds else ()),
-               *filter(None, [] if is_nftables else [_lacking_rules(node, TABLES)])]
+               *filter(None, [] if is_nftables else [
+                   _lacking_rules(node, ("nat", "filter") if node.virtual_servers() else TABLES)])]
     if not reasons:
         return None
     ports = _programmed(node, is_nftables)
+    if kinds == ["EndpointSlice"] and len(reasons) == 1 and ports and not any(
+            one.endpoints for found in ports.values() for one in found):
+        # The node agrees that there are no endpoints.
+        result, diagnosis = comparison._replace(params={**params, "allow_empty": True}).audit(node)
+        return result, diagnosis()
     findings = list(sysctl_findings(node))
     if ports:
         cluster = read_cluster(objects or (), list(PROXY_VERSIONS.values())[-1])
         findings += _missing_services(cluster, ports)
-        findings += _diagnose(comparison, node, is_nftables, ports, cluster)
-        reasons.append(f"Only the {sum(map(len, ports.values()))} service ports in the node's own rules were checked")
+        # Virtual servers have no names.
+        if all(found[0].name for found in ports.values()):
+            findings += _diagnose(comparison, node, is_nftables, ports, cluster)
+            reasons.append(f"Only the {sum(map(len, ports.values()))} service ports in the node's rules were checked")
     return {"changed": False, "not_compared": ". ".join(reasons), "warnings": list(node.warnings)}, findings
 
 
@@ -76,6 +84,10 @@ def _programmed(node: NodeState, is_nftables: bool) -> dict[str, list[Programmed
         with suppress(BackendError):
             if is_nftables:
                 ports[family] = list(ports_in_table(node.table(family, TABLE) or EMPTY_TABLE))
+            elif any(IPVS_SIGN in dump.text for dump in node.dumps(family).values()):
+                ports[family] = [ProgrammedPort("", *split_key(key), list(map(split_port, one.real_servers)))
+                                 for key, one in (node.virtual_servers() or {}).items()
+                                 if is_ipv6_server(key) == (family == IPV6)]
             else:
                 ports[family] = [one for dump in node.dumps(family).values() if dump.tables.keys() >= {"nat", "filter"}
                                  for one in ports_in_rules(dump.tables)]

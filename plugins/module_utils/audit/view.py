@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES, owns
@@ -54,6 +54,18 @@ class Delivery(NamedTuple):
     endpoint_kind: str
     #: Address and port of the frontend, and those of the endpoint.
     values: tuple[int, int, int, int]
+
+
+def plain_port(port: ServicePort) -> ServicePort:
+    """Return a service port without what makes its endpoint depend on the client."""
+    return port._replace(sticky_max_age_seconds=0, load_balancer_source_ranges=(), hints_enabled=False)
+
+
+def pool_networks(objects: Iterable[Any]) -> list[str]:
+    """Return the networks of Calico's pools for pods."""
+    return [str(one["spec"].get("cidr")) for one in objects
+            if one.get("kind") == "IPPool" and isinstance(one.get("spec"), dict)
+            and "Workload" in (one["spec"].get("allowedUses") or ["Workload"])]
 
 
 class NodeView:
@@ -102,7 +114,7 @@ class NodeView:
 
         So neither drift nor later changes of the cluster matter, and the time does not grow with the cluster.
         """
-        port = delivery.port._replace(sticky_max_age_seconds=0, load_balancer_source_ranges=(), hints_enabled=False)
+        port = plain_port(delivery.port)
         one = Cluster(self.cluster.version, {}, {self.family: (port,)}, {self.family: {port.key: [delivery.endpoint]}},
                       frozenset(), ())
         if self.is_nftables:

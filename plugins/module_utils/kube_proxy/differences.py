@@ -40,30 +40,30 @@ _KUBELET_CHAINS = (chain_names.FIREWALL, chain_names.MARK_DROP, chain_names.MARK
 
 
 def explain_rules(params: Mapping[str, Any], node: NodeState, changes: Sequence[PlannedChange]) -> dict[str, Any]:
-    """Return the differences in iptables mode; see :func:`_explain`."""
+    """Return the differences in iptables mode; see :func:`explain_kinds`."""
     changed = [change for change in changes if change]
     current = _current(changed)
     cause = _flushed(changes) or _other_version(params["layout"], versions_from_rules(current)) or _other_option(
         options_from_rules({one.state.desired.family: "".join(render_desired(one.state.desired).values())
                             for one in changed}), options_from_rules(current))
-    return _explain(params, node, summarize_differences(changed, chain_names.chain_titles, _owners), cause,
-                    map(is_older_state, changed))
+    return explain_kinds(params, node, summarize_differences(changed, chain_names.chain_titles, _owners), cause,
+                         map(is_older_state, changed))
 
 
 def explain_tables(params: Mapping[str, Any], node: NodeState, kinds: dict[str, Any],
                    plans: Mapping[str, TablePlan]) -> dict[str, Any]:
-    """Return the differences in nftables mode; see :func:`_explain`. ``plans``: by family."""
+    """Return the differences in nftables mode; see :func:`explain_kinds`. ``plans``: by family."""
     current = {family: plan.before for family, plan in plans.items() if plan and plan.before}
     desired = {family: plan.after for family, plan in plans.items() if plan and plan.after}
     missing = [f"{family} {TABLE}" for family in desired if family not in current]
     cause = Notice("flushed", f"the table does not exist: {', '.join(missing)}") if missing else (
         _other_version(params["layout"], versions_from_tables(current.values()))
         or _other_option(options_from_tables(desired), options_from_tables(current)))
-    return _explain(params, node, kinds, cause, (is_older_table(plan) for plan in plans.values() if plan))
+    return explain_kinds(params, node, kinds, cause, (is_older_table(plan) for plan in plans.values() if plan))
 
 
-def _explain(params: Mapping[str, Any], node: NodeState, kinds: dict[str, Any], cause: str,
-             are_older: Iterable[bool]) -> dict[str, Any]:
+def explain_kinds(params: Mapping[str, Any], node: NodeState, kinds: dict[str, Any], cause: str,
+                  are_older: Iterable[bool]) -> dict[str, Any]:
     """Return the differences by kind, with the names of service ports and of chains that no Service has.
 
     ``cause`` is there if the node's name, an option, the version or a flush explains differences. If the rules are

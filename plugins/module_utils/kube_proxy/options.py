@@ -25,6 +25,8 @@ IPTABLES, NFTABLES = "iptables", "nftables"
 #: The modes of kube-proxy that the collection supports.
 MODES = (IPTABLES, NFTABLES)
 
+#: This mode is only audited.
+IPVS = "ipvs"
 PRIMARY = "primary"
 #: The bit of the packet mark that KUBE-MARK-DROP sets.
 DROP_BIT = 15

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Reports what changes on this node when kube-proxy changes from iptables mode to nftables mode."""
+"""Reports what changes on this node when kube-proxy changes from iptables or IPVS mode to nftables mode."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs_switch import check_ipvs_node
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
     ClusterFile,
     cluster_arguments,
@@ -18,8 +19,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.nftables_mode import nftables_mode
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, NFTABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.findings import (
     Finding,
     NotChecked,
@@ -28,6 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.report import check_node, merge
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.requirements import (
     calico_mode,
+    crashing_sets,
     stale_chains,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import (
@@ -57,7 +60,7 @@ def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any
     context.read_ahead()
     # The report describes the node as it is, whoever has chosen its options.
     earlier = EarlierRuns(last_configuration(StateDir(options.state_dir), KUBE_NAT_CHAINS.name).params or {})
-    found = KUBE_NAT_CHAINS.detect(params, context, earlier, None)
+    found = detect_ipvs(params, context, earlier, None) or KUBE_NAT_CHAINS.detect(params, context, earlier, None)
     warnings += found.warnings
     results = list(_check(found, context, warnings))
     warnings[:] = map(str, warnings)
@@ -70,13 +73,14 @@ def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any
 
 def _check(found: Detection, context: RunContext, warnings: list[str]) -> Iterator[Result]:
     if found.not_compared:
-        yield NotChecked("mode", "kube-proxy runs in IPVS mode on this node. This report compares iptables mode with "
-                         "nftables mode")
+        yield NotChecked("mode", found.not_compared)
         return
+    yield from crashing_sets(context.node)
     if found.params["mode"] == NFTABLES:
         yield from stale_chains(context.rules_to_remove())
         return
     source = ClusterFile.from_params(found.params)
     objects = found.objects if source is None or found.objects is not None else read_input(source, warnings)
-    yield from calico_mode(nftables_mode(context.node, objects or (), node_name_of(found.params["node_name"])))
-    yield from check_node(found.params, objects or (), context, warnings)
+    yield from calico_mode(*nftables_mode(context.node, objects or (), node_name_of(found.params["node_name"])))
+    check = check_ipvs_node if found.params["mode"] == IPVS else check_node
+    yield from check(found.params, objects or (), context, warnings)

@@ -19,6 +19,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.incomplete imp
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import local_sources
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import (
+    IPVS_SYSCTLS,
+    STRICT_ARP_SYSCTLS,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, TCP_BE_LIBERAL
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import code_of
 from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import read_earlier_runs
@@ -115,5 +119,6 @@ def _capture(node: NodeState) -> dict[str, Any]:
     """Capture the node with the facts that the modules ask for."""
     ask_proxy(node)
     local_sources(node)
-    node.sysctl(TCP_BE_LIBERAL)
+    for name in (TCP_BE_LIBERAL, *IPVS_SYSCTLS, *STRICT_ARP_SYSCTLS):
+        node.sysctl(name)
     return capture(node)

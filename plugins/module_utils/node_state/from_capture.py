@@ -47,7 +47,7 @@ def capture(node: NodeState) -> dict[str, Any]:
             # This matters only to a comparison that needs the part.
             errors[name] = [str(error), isinstance(error, BackendError) and error.missing]
     for fact in (node.hostname, node.families, node.addresses, node.local_routes, partial(node.local_routes, True),
-                 node.interfaces, node.network, node.all_tables, partial(node.programs, ())):
+                 node.interfaces, node.network, node.all_tables, node.virtual_servers, partial(node.programs, ())):
         fact()
     return {"parts": parts, "errors": errors, "facts": node.facts, "notes": node.notes}
 

@@ -20,20 +20,23 @@ from ansible_collections.metal.nodenet.plugins.module_utils.files.content import
 from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import is_terminal_line, skipped_note
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, SaveFormatError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import IptablesTools
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import BACKENDS, base_name
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipsets import read_ipsets
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.iptables import read_iptables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipvs import read_ipvsadm
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.nftables import read_nftables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import SavedRules, saved_tools
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
-IPSETS, NFT_RULES, SYSCTLS = "ipset-save", "nft", "sysctl"
+IPSETS, NFT_RULES, SYSCTLS, IPVSADM, IP_ADDR = "ipset-save", "nft", "sysctl", "ipvsadm-save", "ip-addr"
 #: The suffixes of a node's files, with the commands that print their content.
 COMMANDS = {**{f"{tool}{backend}-save": f"{tool}{backend}-save" for tool in ("iptables", "ip6tables")
                for backend in ("", "-nft", "-legacy")},
-            IPSETS: "ipset save", NFT_RULES: "nft list ruleset", SYSCTLS: "sysctl net"}
+            IPSETS: "ipset save", NFT_RULES: "nft list ruleset", SYSCTLS: "sysctl net", IPVSADM: "ipvsadm -Sn",
+            IP_ADDR: "ip addr"}
 #: What can follow a suffix.
 ENDINGS = ("", ".txt", ".json", ".gz", ".txt.gz", ".json.gz")
 #: The files of a node by suffix. A support bundle can have one for each table.
@@ -76,6 +79,18 @@ class SavedState(NodeState):
         with suppress(BackendError):
             return self._content(SYSCTLS, _read_sysctls).get(name.replace("/", "."), "")
         return ""
+
+    def virtual_servers(self) -> Servers | None:
+        """Return the virtual servers of IPVS; None without their file."""
+        with suppress(BackendError):
+            return self._content(IPVSADM, read_ipvsadm)
+        return None
+
+    def link_addresses(self) -> dict[str, list[str]]:
+        """Return the addresses of each interface; nothing without their file."""
+        with suppress(BackendError):
+            return self._content(IP_ADDR, _read_addresses)
+        return {}
 
     def _listings(self) -> dict[str, str]:
         return self._content(NFT_RULES, read_nftables)
@@ -151,3 +166,16 @@ def _read_sysctls(text: str, _skipped: list[int]) -> dict[str, str]:
     if not values:
         raise InputError("has no line such as net.ipv4.ip_forward = 1")
     return values
+
+
+def _read_addresses(text: str, _skipped: list[int]) -> dict[str, list[str]]:
+    links: dict[str, list[str]] = {}
+    current: list[str] = []
+    for name, address in re.findall(r"(?m)^ *\d+: ([^\s:@]+)| inet6? ([0-9a-f.:]+)", text):
+        if name:
+            current = links.setdefault(name, [])
+        else:
+            current.append(address)
+    if not links:
+        raise InputError("has no interface")
+    return links

@@ -12,6 +12,7 @@ from functools import partial
 from typing import Any, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers, VirtualServer
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import interfaces
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
     AUTO,
@@ -23,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import udp_destinations
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import LocalRoute
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipvs import read_virtual_servers
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import nft_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
     FELIX_PROGRAMS,
@@ -30,7 +32,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
     OtherProgram,
     running_programs,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import LINK_SYSCTLS, read_network
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
+    LINK_SYSCTLS,
+    Link,
+    read_network,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
@@ -188,6 +194,19 @@ class NodeState:
         """Return the result of ``read_network`` with the ``sysctls`` that concern all links; empty if it is unknown."""
         return self.fact("network", lambda: {**read_network(), "sysctls": {
             name: _read_sysctl(name.replace(".", "/")) for name in _NETWORK_SYSCTLS}}, {})
+
+    def virtual_servers(self) -> Servers | None:
+        """Return the virtual servers of IPVS; None if it is not loaded, or if they were not saved."""
+        def convert() -> Servers | None:
+            found = self.fact("ipvs", read_virtual_servers, None)
+            return found and {key: VirtualServer(*one) for key, one in found.items()}
+
+        return self._once("ipvs", convert)
+
+    def link_addresses(self) -> dict[str, list[str]]:
+        """Return the addresses of each interface, without prefix lengths; nothing if they are unknown."""
+        return {name: [text.partition("/")[0] for text in Link(*link).addresses]
+                for name, link in self.network().get("links", {}).items()}
 
     def udp_flows(self, family: str) -> list[tuple[str, int, str, int, bool]]:
         """Return the result of ``udp_destinations``."""

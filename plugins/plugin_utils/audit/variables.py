@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_options
 
 KUBE_PROXY = "kube_nat_chains"
 #: Options that the role ``node`` passes to all modules. A variable of the inner role overrides them.
@@ -52,6 +53,7 @@ class RoleVariables(NamedTuple):
         found = {option: self.value(name) for option, name in names.items()}
         if names.get("node_labels") == "node_labels" and self.value("node_zone"):
             found["node_labels"] = {ZONE_LABEL: self.value("node_zone")}
+        found.update(kubespray_options(found, self.value))
         return {option: value for option, value in found.items()
                 if value is not None and (value or option not in _NOT_EMPTY)}
 

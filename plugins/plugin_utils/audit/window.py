@@ -12,7 +12,8 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, cluster_for
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
@@ -57,7 +58,8 @@ class Window:
         is_proxy = comparison.module is KUBE_NAT_CHAINS
         results = []
         for others in self._other_objects(comparison, node):
-            results.append(comparison._replace(objects=others).compare(node, self._nearest if is_proxy else None))
+            results.append(comparison._replace(objects=others).compare(
+                node, self._nearest if is_proxy else None, self._all_states))
             if not results[-1]["changed"] and not results[-1].get("failed"):
                 return results[-1]
         return results[0]
@@ -85,6 +87,16 @@ class Window:
                 yield list(state.values())
             last = relevant
 
+    def _states_of(self, name: str) -> list[list[Any]]:
+        return [[*service.values(), *slices.values()] for service, slices in itertools.product(
+            *(reversed(self._states[name, kind]) for kind in _SERVICE_KINDS))]
+
+    def _all_states(self, found: Detection, warnings: list[str]) -> tuple[Cluster, list[list[list[Any]]]]:
+        """Return the cluster with the services that have not changed, and the states of the others."""
+        objects = [*(found.objects or ()), *self._unchanged]
+        return (cluster_for({**found.params, "allow_empty": True}, objects, warnings),
+                list(map(self._states_of, self._changed)))
+
     def _nearest(self, found: Detection, context: RunContext) -> Dataplane:
         """Return kube-proxy's rules with each service in the state that is nearest to its rules on the node.
 
@@ -95,8 +107,7 @@ class Window:
         own = [item for item in others if key_of(item) == ("Node", "", found.params["node_name"])]
         chosen: dict[str, list[Any]] = {family: [] for family in families}
         for name in sorted(self._changed):
-            states = [[*service.values(), *slices.values()] for service, slices in itertools.product(
-                *(reversed(self._states[name, kind]) for kind in _SERVICE_KINDS))]
+            states = self._states_of(name)
             rules = [KUBE_NAT_CHAINS.build({**found.params, "allow_empty": True}, [*own, *state], context)
                      for state in states]
             for family in families:

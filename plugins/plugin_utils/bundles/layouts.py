@@ -35,18 +35,20 @@ LAYOUTS = {
         "iptables-save": _SOS + r"iptables_(?:-t_\w+_-nvL|-vnxL)",
         "ip6tables-save": _SOS + r"ip6tables_(?:-t_\w+_-nvL|-vnxL)",
         "nft": _SOS + r"nft_(?:-a_)?list_ruleset", "sysctl": r"sos_commands/kernel/sysctl_-a",
+        "ipvsadm-save": r"sos_commands/ipvs/ipvsadm_-Ln", "ip-addr": _SOS + r"ip_-o_addr",
         OBJECTS: r"sos_commands/kubernetes/.*_get_-o_json_(?:[^/]*_)?(?:node|service|endpointslice|pod|configmap)s"}),
     "troubleshoot.sh": Layout(r"(?:cluster-resources|host-collectors)/.*", {
         HOSTNAME: r"host-collectors/system/hostos_info\.json",
         "iptables-save": _RUN + r"iptables(?:-nft|-legacy)?-save\.txt",
         "ip6tables-save": _RUN + r"ip6tables(?:-nft|-legacy)?-save\.txt",
         "nft": _RUN + r"nft[\w-]*ruleset\.txt", "ipset-save": _RUN + r"ipset(?:-list|-save)?\.txt",
-        "sysctl": _RUN + r"sysctl\.txt",
+        "sysctl": _RUN + r"sysctl\.txt", "ipvsadm-save": _RUN + r"ipvsadm\.txt",
         OBJECTS: r"cluster-resources/(?:nodes|(?:service|endpointslice|pod)s/[^/]+|configmaps/kube-system"
                  rf"|custom-resources/{_CALICO}|(?:node|service|endpointslice)s-errors)\.json"}),
     "Rancher's log collector": Layout(r"systeminfo/hostname|networking/iptablessave", {
         HOSTNAME: r"systeminfo/hostname", "iptables-save": r"networking/iptablessave",
         "ip6tables-save": r"networking/ip6tablessave", "nft": r"networking/nft_ruleset",
+        "ipvsadm-save": r"networking/ipvsadm", "ip-addr": r"networking/ipaddrshow",
         "sysctl": r"systeminfo/sysctla", OBJECTS: r"\w+/kubectl/(?:nodes\.json|cluster-info_dump)"}),
     "calicoctl node diags": Layout(r"ipv4_tables|ipv4_route", {
         HOSTNAME: r"hostname", "iptables-save": r"ipv4_tables", "ip6tables-save": r"ipv6_tables",

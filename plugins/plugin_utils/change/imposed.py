@@ -10,6 +10,7 @@ from typing import Any
 
 from ansible.module_utils.common.validation import check_type_list
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH
+from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_options
 
 
 def imposed_options(module: str, arguments: Mapping[str, Any], value: Callable[[str], Any], extra: Collection[str],
@@ -19,7 +20,7 @@ def imposed_options(module: str, arguments: Mapping[str, Any], value: Callable[[
     ``value`` returns the value of a variable, or None. ``extra``: the names of the extra variables.
     """
     role = "kube_nat" if module == "kube_nat_chains" else "calico_nat"
-    wanted, options = value("fleet_options") or {}, {}
+    wanted, options = value("fleet_options") or {}, kubespray_options(arguments, value)
     state_dir = value("node_agent_dir")
     if state_dir:
         ignored = {f"{role}_state_dir": arguments.get("state_dir")}

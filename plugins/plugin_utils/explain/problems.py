@@ -11,6 +11,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.intent import is_policy
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.balancer import IPVS_TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
     ACCEPT,
     DNAT,
@@ -40,7 +41,7 @@ _CHECK_PROXY = "Check that kube-proxy runs there and reaches the API server. met
 _EXCLUDE = "Exclude the addresses of services from this rule"
 _VERBS = {DROP: "dropped", REJECT: "rejected"}
 #: Programs that can translate services without rules, by an interface that they create.
-_OTHER_PROXIES = {"kube-ipvs0": "IPVS", "kube-dummy-if": "IPVS", "cilium_host": "Cilium", "bpfin.cali": "Calico's eBPF"}
+_OTHER_PROXIES = {"cilium_host": "Cilium", "bpfin.cali": "Calico's eBPF"}
 
 
 def target_of(end: End) -> str:
@@ -54,6 +55,9 @@ def find_problem(question: Question, hop: Hop, state: NodeState) -> Problem | No
     frontend, target = question.frontend, target_of(end)
     translated = target != with_port(frontend.address, frontend.port)
     other = next((name for interface, name in _OTHER_PROXIES.items() if interface in state.interfaces()), "")
+    if state.virtual_servers() is None and any(step["chain"] == "KUBE-IPVS-FILTER" or "-CLUSTER-IP " in step["rule"]
+                                               for step in end["steps"]):
+        other = "IPVS"
     if other and not translated:
         return Problem(UNKNOWN, node, f"no rule translates the {frontend.title}, but {other} can, which is not "
                        "evaluated", "Check the Service with the tools of that proxy")
@@ -70,7 +74,7 @@ def find_problem(question: Question, hop: Hop, state: NodeState) -> Problem | No
 
 
 def _is_of_proxy(step: Mapping[str, Any]) -> bool:
-    return bool(step and (step["chain"].startswith("KUBE-") or step["table"].endswith("kube-proxy")))
+    return bool(step and (step["chain"].startswith("KUBE-") or step["table"].endswith(("kube-proxy", IPVS_TABLE))))
 
 
 def problem_of(hop: Hop) -> Problem:
@@ -99,7 +103,8 @@ def _untranslated(question: Question, hop: Hop) -> Problem | None:
     frontend = question.frontend
     if not hop.end["local"] and question.node_with(frontend.address) not in ("", hop.node):
         return None
-    if hop.end["local"] and frontend.kind == CLUSTER_IP:
+    has_ipvs = any("-CLUSTER-IP " in step["rule"] and not step["mismatch"] for step in hop.end["steps"])
+    if hop.end["local"] and frontend.kind == CLUSTER_IP and not has_ipvs:
         return Problem(UNKNOWN, hop.node, f"the node itself receives requests for the {frontend.title}",
                        "Check the program that listens there, such as node-local DNS")
     untracked = describe_step(last_step(hop.end, NOTRACK))
@@ -116,7 +121,8 @@ def _untranslated(question: Question, hop: Hop) -> Problem | None:
 
 
 def _skips_translation(step: Mapping[str, Any]) -> bool:
-    return bool("nat" in step["table"].split() and step["hook"] in ("PREROUTING", "OUTPUT") and step["position"]) and (
+    return bool("nat" in step["table"].split() and step["hook"] in ("PREROUTING", "OUTPUT") and step["position"]
+                and not _is_of_proxy(step)) and (
         step["effect"] == ACCEPT or (step["effect"] == RETURN and step["chain"] == step["hook"]))
 
 

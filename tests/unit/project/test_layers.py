@@ -40,6 +40,7 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
         ("arguments", "rules", "tables", "review"),
         ("differences",),
         ("detect", "older_state", "programmed"),
+        ("ipvs",),
         ("iptables", "nftables", "other_proxies"),
         ("service_ports",),
         ("checks", "topology"),
@@ -53,7 +54,7 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
         ("fields",),
     ),
     "kube_proxy/detect": (
-        ("detect",),
+        ("detect", "ipvs"),
         ("running", "rules", "tables", "cluster"),
         ("configuration", "sources"),
     ),
@@ -65,7 +66,7 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
     ),
     "kube_proxy/readiness": (
         ("report",),
-        ("requirements", "traffic"),
+        ("requirements", "traffic", "ipvs"),
         ("node_ports",),
         ("findings",),
     ),
@@ -78,7 +79,7 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
         ("names",),
     ),
     "node": (
-        ("cli", "run_module", "commit_guard", "nftables_readiness", "node_audit", "arguments"),
+        ("cli", "run_module", "commit_guard", "nftables_readiness", "node_audit", "arguments", "ipvs_cleanup"),
         ("session", "node_agent", "packet_trace", "compare_saves"),
         ("follow",),
         ("healing",),
@@ -131,7 +132,7 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
         ("restore", "saved"),
         ("plan", "kernel", "nftables"),
         ("rules",),
-        ("model", "errors"),
+        ("model", "errors", "ipvs"),
     ),
 }
 

@@ -21,18 +21,21 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state imp
 _AUTOMATIC = (3, 32)
 
 
-def nftables_mode(node: NodeState, objects: Sequence[Any], node_name: str) -> str | None:
+def nftables_mode(node: NodeState, objects: Sequence[Any], node_name: str) -> tuple[str | None, str]:
     """Return the parameter NFTablesMode of the Felix on this node: ``auto``, ``enabled`` or ``disabled``.
 
     The result is empty if neither the parameter nor the version of Calico is known, and None if Felix does not run.
+    The second result is ``environment`` or ``operator`` if that overrides the FelixConfiguration.
     """
     felix = node.programs(FELIX_PROGRAMS)
     if not felix:
-        return None
+        return None, ""
     warnings: list[str] = []
     configuration = Configuration([*local_sources(node), *of_cluster(objects, node_name, warnings)], warnings)
     mode: str = configuration.read("nftablesmode").value
     version = supported_version(configuration.read("calicoversion").value)
-    if mode or version is None:
-        return mode
-    return "auto" if tuple(map(int, version.split("."))) >= _AUTOMATIC else "disabled"
+    if not mode and version is not None:
+        mode = "auto" if tuple(map(int, version.split("."))) >= _AUTOMATIC else "disabled"
+    if "operator" in configuration.read("clustertype").value.split(","):
+        return mode, "operator"
+    return mode, "environment" * bool(Configuration(local_sources(node), warnings).read("nftablesmode").value)

@@ -44,7 +44,14 @@ def options_in_configuration(configuration: Mapping[str, Any]) -> dict[str, Any]
         "nodeport_addresses": [cidr for text in fields.get("nodeportaddresses") or ()
                                for cidr in _KEYWORDS.get(str(text), (text,))],
         "localhost_nodeports": localhost is not False,
+        **(_of_ipvs(fields) if str(fields.get("mode")).lower() == "ipvs" else {}),
     }
+
+
+def _of_ipvs(fields: Mapping[str, Any]) -> dict[str, Any]:
+    own = _mapping(fields, "ipvs")
+    return {"scheduler": str(own.get("scheduler") or "rr"), "strict_arp": bool(own.get("strictarp")),
+            "exclude_cidrs": list(map(str, own.get("excludecidrs") or ()))}
 
 
 def _lower_keys(value: Any) -> Any:

@@ -103,12 +103,13 @@ def _masquerading(texts: Iterable[str]) -> dict[str, Any]:
     if not known:
         return {}
     if cidrs or interface:
-        return {"masquerade_all": masquerades_all, "detect_local": _detect_local(cidrs, interface)}
+        return {"masquerade_all": masquerades_all, "detect_local": detect_local_of(cidrs, interface)}
     # With masquerade_all, few rules depend on detect_local.
     return {"masquerade_all": True} if masquerades_all else {"masquerade_all": False, "detect_local": None}
 
 
-def _detect_local(cidrs: list[str], interface: str) -> dict[str, Any]:
+def detect_local_of(cidrs: list[str], interface: str) -> dict[str, Any]:
+    """Return the option ``detect_local`` for the networks or the interface in rules."""
     if not interface:
         return {"mode": "cluster_cidr", "cidrs": cidrs, "interface": None}
     mode = "interface_prefix" if interface.endswith("+") else "bridge_interface"

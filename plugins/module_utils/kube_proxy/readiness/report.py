@@ -26,6 +26,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.traffic import traffic_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
@@ -41,17 +42,13 @@ def check_node(params: dict[str, Any], objects: Sequence[Any], context: RunConte
     ``params``: those of ``kube_nat_chains``, with all detected values. ``objects``: those in the cluster file.
     ``warnings`` receives warnings about them. Raises ``NetfilterError`` and ``ValueError``.
     """
-    if not PROXY_VERSIONS[params["layout"]].nftables_mode:
-        yield Finding("kube_proxy_version", f"nftables mode is not stable in kube-proxy {params['layout']}",
-                      f"Update Kubernetes to {_FIRST_VERSION} or later first")
-        params = {**params, "layout": _FIRST_VERSION}
+    yield from common_findings(params["layout"], context.node)
+    params = with_nftables_version(params)
     cluster = cluster_for(params, objects, warnings)
     warnings += cluster.warnings
     options = options_for(params, cluster, context)
     node = context.node
     kernel, counters = kernel_version(), packet_counters(node)
-    yield from old_versions(kernel, nft_version())
-    yield from stale_tables(node)
     yield from invalid_packets(kernel, options, counters)
     yield from unknown_addresses(options)
     for current in context.rules():
@@ -63,6 +60,20 @@ def check_node(params: dict[str, Any], objects: Sequence[Any], context: RunConte
         rules = RuleSet(family, current.dump.tables, Addresses.of_node(node, family),
                         lambda name: node.all_sets().get(name))
         yield from traffic_findings(rules, cluster, options, services)
+
+
+def common_findings(layout: str, node: NodeState) -> Iterator[Result]:
+    """Yield the results that do not depend on the current mode."""
+    if not PROXY_VERSIONS[layout].nftables_mode:
+        yield Finding("kube_proxy_version", f"nftables mode is not stable in kube-proxy {layout}",
+                      f"Update Kubernetes to {PROXY_VERSIONS[_FIRST_VERSION].minor} or later first")
+    yield from old_versions(kernel_version(), nft_version())
+    yield from stale_tables(node)
+
+
+def with_nftables_version(params: dict[str, Any]) -> dict[str, Any]:
+    """Return the parameters with a version that has nftables mode."""
+    return params if PROXY_VERSIONS[params["layout"]].nftables_mode else {**params, "layout": _FIRST_VERSION}
 
 
 def merge(findings: Iterable[Finding]) -> list[Finding]:

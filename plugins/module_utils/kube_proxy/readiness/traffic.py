@@ -81,7 +81,7 @@ def traffic_findings(rules: RuleSet, cluster: Cluster, options: ProxyOptions,
     """
     foreign = _tables_after(rules.iptables, absent_state(rules.family))
     try:
-        yield from _reply_findings(rules.with_tables(foreign), options.pod_cidr(rules.family))
+        yield from reply_findings(rules.with_tables(foreign), options.pod_cidr(rules.family))
         for port, endpoints in zip(services.ports, services.endpoints):
             one = Cluster(cluster.version, {}, {rules.family: (port,)}, {rules.family: {port.key: list(endpoints)}},
                           frozenset(), ())
@@ -110,7 +110,7 @@ def _port_findings(port: ServicePort, cluster: Cluster, options: ProxyOptions, r
             yield _finding(port, frontend, found)
 
 
-def _reply_findings(foreign: RuleSet, pod_cidr: str | None) -> Iterator[Finding]:
+def reply_findings(foreign: RuleSet, pod_cidr: str | None, mode: str = "iptables") -> Iterator[Finding]:
     """Yield a finding if the node forwards connections of pods, but replies only because of a rule of kube-proxy.
 
     ``foreign``: the rules of other programs
@@ -123,7 +123,7 @@ def _reply_findings(foreign: RuleSet, pod_cidr: str | None) -> Iterator[Finding]
     replies = Packets(source=others, destination=pods, state=single(STATES["ESTABLISHED"]))
     if _are_accepted(foreign, requests) and not _are_accepted(foreign, replies):
         yield Finding("firewall", "A firewall in iptables drops replies to pods, which kube-proxy accepts before it in "
-                      "iptables mode", "Accept packets with the connection state ESTABLISHED in the chain FORWARD")
+                      f"{mode} mode", "Accept packets with the connection state ESTABLISHED in the chain FORWARD")
 
 
 def _are_accepted(rules: RuleSet, packets: Packets) -> bool:

@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
 
 # Constants of linux/rtnetlink.h and linux/if_addr.h.
-_RTM_GETADDR = 22
+_RTM_DELLINK, _RTM_GETADDR = 17, 22
 _IFADDRMSG = struct.Struct("=BBBBI")
 _IFA_ADDRESS, _IFA_LOCAL = 1, 2
 _RTM_GETROUTE = 26
@@ -96,3 +96,12 @@ def interfaces() -> set[str]:
             return {line.partition(":")[0].strip() for line in table if ":" in line}
     except OSError:
         return set()
+
+
+def delete_interface(name: str) -> None:
+    """Delete an interface with its addresses. Raises ``NetfilterError``."""
+    try:
+        with Netlink(NETLINK_ROUTE) as link:
+            link.request(_RTM_DELLINK, struct.pack("=BBHiII", 0, 0, 0, socket.if_nametoindex(name), 0, 0))
+    except OSError as error:
+        raise NetfilterError(f"the interface {name} could not be deleted: {error}") from None

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import socket
 import struct
+from collections.abc import Iterator
 from functools import cached_property
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, ToolError
@@ -27,6 +28,9 @@ _FAMILY_NUMBERS = {"ip": socket.AF_INET, "ip6": socket.AF_INET6}
 _NFT_GET_TABLE = 0xA01
 _NFTA_TABLE_NAME, _NFTA_TABLE_FLAGS = 1, 2
 _TABLE_DORMANT = 0x1
+_NFT_GET_SET, _SET_TABLE, _SET_USER_DATA = 0xA0A, 1, 13
+#: What nft stores with a set: the entries for keys and values, and the kind of a constant expression.
+_TYPE_EXPRESSIONS, _CONSTANT = (3, 4), struct.pack("=I", 4)
 _FAMILY_NAMES = {1: "inet", 2: "ip", 3: "arp", 5: "netdev", 7: "bridge", 10: "ip6"}
 _NFGENMSG = bytes(4)
 _NO_TABLE = "No such file or directory"
@@ -104,3 +108,24 @@ def is_dormant(family: str, table: str) -> bool:
         return False
     return any(kind == _NFTA_TABLE_FLAGS and int.from_bytes(value, "big") & _TABLE_DORMANT
                for message in messages for kind, value in attributes(message, len(header)))
+
+
+def tables_of_newer_nft() -> list[str]:
+    """Return the tables with a set that crashes nft before 1.1.2, whichever table that nft works on.
+
+    Since 1.1.2, nft stores the type of keys and values as a kind of expression for which older versions have no code.
+    """
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            sets = [(one[0], dict(attributes(one, len(_NFGENMSG)))) for one in link.dump(_NFT_GET_SET, _NFGENMSG)]
+    except OSError:
+        return []
+    return sorted({f"{_FAMILY_NAMES.get(family)} {_text(fields[_SET_TABLE])}" for family, fields in sets
+                   for kind, value in _user_data(fields.get(_SET_USER_DATA, b""))
+                   if kind in _TYPE_EXPRESSIONS and dict(_user_data(value)).get(0) == _CONSTANT})
+
+
+def _user_data(data: bytes) -> Iterator[tuple[int, bytes]]:
+    while len(data) >= 2:
+        yield data[0], data[2:2 + data[1]]
+        data = data[2 + data[1]:]

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache, partial
 from itertools import groupby
 
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.balancer import IPVS_PRIORITIES
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.chains import Walk
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import route_output
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
@@ -49,11 +50,14 @@ class Hooks:
         self._walk = Walk(rules, all_steps)
         self._stages = lru_cache(maxsize=None)(self._find_stages)
 
-    def run(self, hook: str, branch: Branch, translate: bool = True) -> list[Verdict]:
-        """Return the verdicts. ``translate``: False if the packets have been through the nat chains already."""
-        return _in_order(self._stages(hook, translate), branch)
+    def run(self, hook: str, branch: Branch, translate: bool = True, after_ipvs: bool | None = None) -> list[Verdict]:
+        """Return the verdicts. ``translate``: False if the packets have been through the nat chains already.
 
-    def _find_stages(self, hook: str, translate: bool) -> list[_Stage]:
+        ``after_ipvs``: run only the chains after IPVS, or only those before it.
+        """
+        return _in_order(self._stages(hook, translate, after_ipvs), branch)
+
+    def _find_stages(self, hook: str, translate: bool, after_ipvs: bool | None) -> list[_Stage]:
         chains = [one for one in self._rules.hooks.get(hook, ()) if self._all_steps or one.policy.upper() != ACCEPT
                   or self._rules.models[one.table].chains[one.name]]
         stages = [self._stage(one) for one in chains if one.kind != NAT]
@@ -63,7 +67,8 @@ class Hooks:
         if translate and hook in NAT_PRIORITIES:
             nat = _by_priority(self._stage(one) for one in chains if one.kind == NAT)
             stages.append((NAT_PRIORITIES[hook], ("address translation", partial(self._translate, hook, nat))))
-        return _by_priority(stages)
+        return _by_priority(one for one in stages
+                            if after_ipvs is None or after_ipvs == (one[0] >= IPVS_PRIORITIES[hook]))
 
     def _stage(self, chain: BaseChain) -> tuple[int, _Stage]:
         return chain.priority, (f"{chain.name} of table {chain.table}", partial(self._chain, chain))

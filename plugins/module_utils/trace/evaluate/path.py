@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import NamedTuple
 
@@ -27,6 +27,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
     IN_INTERFACE,
     INVALID,
     OUT_INTERFACE,
+    SOURCE,
     Branch,
     Packets,
 )
@@ -37,6 +38,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     Ranges,
     interface_names,
     only_interface,
+    single,
     subtract,
     union,
 )
@@ -114,7 +116,7 @@ class NodePath:
         for one in branches:
             for routed in [one] if one.route else self._accepted(route_input(self._rules, one)):
                 local, remote = self._divide(routed, self._rules.received)
-                self._finish(self._pass(local, "INPUT"))
+                self._finish(self._pass_ipvs(local, "INPUT"))
                 self._leave(self._pass(remote, "FORWARD", "POSTROUTING"))
 
     def _enter_bridge(self, routing: Routing, branch: Branch) -> None:
@@ -151,13 +153,40 @@ class NodePath:
         """Handle packets of a process on this node."""
         for routed in self._accepted(route_output(self._rules, branch)):
             local, remote = self._divide(routed, self._rules.local)
-            for sent in self._pass([*_through_loopback(local), *remote], "OUTPUT"):
+            for sent in self._pass_ipvs([*_through_loopback(local), *remote], "OUTPUT"):
                 local, remote = self._divide(sent, self._rules.local)
                 received = [one.restrict(IN_INTERFACE, LOOPBACK_INTERFACE).restrict(OUT_INTERFACE, NO_INTERFACE)
                             for one in self._pass(_through_loopback(local), "POSTROUTING", "EGRESS")]
                 # Connections are translated only once.
                 self._finish(self._pass(received, "INGRESS", "PREROUTING", "INPUT", translate=False))
                 self._leave(self._pass(remote, "POSTROUTING"))
+
+    def _pass_ipvs(self, branches: Iterable[Branch], hook: str) -> list[Branch]:
+        """Like :meth:`_pass`, for a hook from which IPVS takes packets. Those for a real server on this node go on."""
+        if not self._rules.balancer:
+            return self._pass(branches, hook)
+        passing: list[Branch] = []
+        for one in self._accepted(each for new in branches for each in self._hooks.run(hook, new, after_ipvs=False)):
+            verdicts, others = self._rules.balancer.balance(one, hook)
+            passing += others
+            first = len(self._ends)
+            for balanced in self._accepted(verdicts):
+                passing += _arrived_on(one.packets.in_interface, self._send_to_real_server(balanced))
+            self._ends[first:] = [End(end.verdict, end.branch.restrict(IN_INTERFACE, one.packets.in_interface))
+                                  for end in self._ends[first:]]
+        return self._accepted(each for one in passing for each in self._hooks.run(hook, one, after_ipvs=True))
+
+    def _send_to_real_server(self, branch: Branch) -> Iterator[Branch]:
+        """Send packets on like those of a process, and yield those that stay. IPVS routes only by destination."""
+        routing = self._rules.routing
+        unrouted = branch.restrict(IN_INTERFACE, NO_INTERFACE)._replace(route=None)
+        if routing:
+            unrouted = unrouted._replace(
+                route=routing.look_up(unrouted.restrict(SOURCE, single(0))._replace(mark=0))[-1].route)
+        for routed in self._accepted(route_output(self._rules, unrouted)):
+            local, remote = self._divide(routed, self._rules.local)
+            self._leave(self._pass(self._pass(remote, "OUTPUT", translate=False), "POSTROUTING"))
+            yield from local
 
     def _divide(self, branch: Branch, addresses: Ranges) -> tuple[list[Branch], list[Branch]]:
         """Return the packets for this node, and the others with their outgoing interface."""

@@ -10,8 +10,10 @@ from copy import copy
 from functools import lru_cache
 from typing import Any, Union
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.balancer import Balancer
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses, FindSet, Host
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, members
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
@@ -27,8 +29,9 @@ class RuleSet(Host):
     """A node with its rules. Raises ``NetfilterError`` for a table that cannot be read."""
 
     def __init__(self, family: str, tables: AnyTables, addresses: Addresses, find_set: FindSet = lambda _name: None,
-                 routing: Routing | None = None) -> None:
+                 routing: Routing | None = None, servers: Servers | None = None) -> None:
         super().__init__(family, addresses, find_set, routing)
+        self.balancer = Balancer(servers or {}, family)
         self.tables: AnyTables = {}
         self.models: dict[str, RuleTable] = {}
         self._cache: dict[object, Any] = {}

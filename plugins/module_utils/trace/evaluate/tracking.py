@@ -69,6 +69,8 @@ def repeat_translation(branch: Branch, of_destination: bool) -> Branch:
     if request is None or not branch.is_tracked or not (
             request.original if of_destination != branch.is_reply else request.original_source):
         return branch
+    if request.by_ipvs and of_destination and not branch.is_reply:
+        return branch
     new = request.with_original_source().entered.reversed() if branch.is_reply else request.packets
     address, port = (DESTINATION, DESTINATION_PORT) if of_destination else (SOURCE, SOURCE_PORT)
     return branch.restrict(address, new[address]).restrict(port, new[port])

@@ -82,6 +82,8 @@ def is_translated(branch: Branch, name: str) -> bool | None:
     """Return whether the connection has ``DNAT`` or ``SNAT``. None if that is not known for all packets."""
     original = branch.original if name == DNAT else branch.original_source
     packets = branch.packets
+    if name == DNAT and branch.by_ipvs:
+        return False
     if original is None:
         return None if packets.state in (ESTABLISHED, RELATED) else False
     new = (packets.destination, packets.destination_port) if name == DNAT else (packets.source, packets.source_port)

@@ -115,6 +115,8 @@ class Branch(NamedTuple):
     observer: Observer | None = None
     #: True while a bridge passes the packets from one port to another.
     is_bridged: bool = False
+    #: True if IPVS has translated the destination. The connection does not get the state DNAT from that.
+    by_ipvs: bool = False
 
     @property
     def is_tracked(self) -> bool:

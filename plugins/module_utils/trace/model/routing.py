@@ -81,6 +81,9 @@ class _Table:
 
 def _effect(route: Route | None) -> object:
     """Return what routes have in common that treat packets equally on this node."""
+    if route and route.type == "local":
+        # In IPVS mode, each service has such a route.
+        return route.type, route.interfaces
     return (route.interfaces, route.source, bool(route.gateway)) if route and route.type == UNICAST else route
 
 

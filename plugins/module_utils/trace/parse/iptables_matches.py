@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.opti
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.conditions import (
     address_types,
+    in_original,
     with_packet_type,
     with_reverse_path,
 )
@@ -36,8 +37,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits i
     in_field,
     negate,
     never,
+    split_all,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_range
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
+    address_range,
+    network_ranges,
+    port_range,
+    protocol_number,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.ipsets import set_members
 
 _PROBABILITY_ONE = 1 << 31
@@ -163,8 +170,29 @@ SINGLE_OPTIONS: Mapping[str, Callable[[Option, Host], Split | None]] = {
     "iprange": _address_range, "pkttype": _packet_type, "physdev": _bridge_port,
 }
 #: Matches whose options depend on each other.
+def _ipvs(options: Sequence[Option], _host: Host) -> Split:
+    """Match packets that IPVS has translated, by their virtual server."""
+    known: dict[str, Callable[[str], Split]] = {
+        "--vproto": lambda text: in_field(field.PROTOCOL, single(protocol_number(text))),
+        "--vaddr": lambda text: in_original(field.DESTINATION, network_ranges(text)),
+        "--vport": lambda text: in_original(field.DESTINATION_PORT, port_range(text))}
+    unknown = assume(" ".join(["-m ipvs", *map(option_text, options)]))
+    is_negated = any(name == "--ipvs" and negated for name, negated, _values in options)
+    splits = [known[name](values[0]) if name in known and not negated else unknown
+              for name, negated, values in options if name != "--ipvs"]
+
+    def split(branch: Branch) -> Parts:
+        if is_negated or not branch.by_ipvs:
+            return decided(branch, is_negated != branch.by_ipvs)
+        matching, others = split_all(branch, splits)
+        return unknown(branch) if len(others) > 1 else (matching, others[0] if others else None)
+
+    return split
+
+
 DEPENDENT_OPTIONS: Mapping[str, Callable[[Sequence[Option], Host], Split]] = {
     "addrtype": _address_type, "recent": _recent, "statistic": _statistic, "set": _set, "rpfilter": _reverse_path,
+    "ipvs": _ipvs,
     # Traced packets have no extension headers.
     **dict.fromkeys(("rt", "frag"), lambda _options, _host: never),
 }

@@ -9,10 +9,13 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.nftables_mode import nftables_mode
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import RawValue
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import read_cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.findings import Finding, Result
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.ipvs import forwarding_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.node_ports import (
     address_findings,
     localhost_findings,
@@ -26,7 +29,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness
     old_versions,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from support.builders import NEWEST, service
+from support.saved_forms import pack_files
 
 ADDRESSES = ["127.0.0.1", "192.0.2.11", "192.0.2.12", "169.254.20.10", "::1", "2001:db8::11", "2001:db8::12", "fe80::1"]
 NODE_IPS = {"ipv4": "192.0.2.11", "ipv6": "2001:db8::11"}
@@ -115,3 +120,24 @@ def test_invalid_packets(kernel: str, liberal: bool, counters: dict[str, int],
     ("disabled", [("calico_mode", True)]), ("", [("calico_mode", False)]), ("auto", []), ("enabled", []), (None, [])])
 def test_calico(mode: str | None, expected: list[tuple[str, bool]]) -> None:
     assert kinds(calico_mode(mode)) == expected
+
+
+@pytest.mark.parametrize(("files", "is_missing"), [
+    ({}, True), ({"lib/a.conf": "net.ipv4.ip_forward=1"}, False), ({"etc/a.conf": "#net.ipv4.ip_forward=1"}, True),
+    ({"lib/a.conf": "net.ipv4.ip_forward=1", "etc/a.conf": ""}, True),
+    ({"etc/a.conf": "net/ipv4/ip_forward = 1", "lib/b.conf": "net.ipv4.conf.all.forwarding = 0"}, True)])
+def test_forwarding_after_a_reboot(tmp_path, files, is_missing):
+    pack_files(tmp_path, files)
+    assert bool(list(forwarding_findings([f"{tmp_path}/lib", f"{tmp_path}/etc"]))) == is_missing
+
+
+@pytest.mark.parametrize(("kind", "environment", "advice"), [
+    ("k8s,operator,kdd", {}, "linuxDataplane: Nftables"), ("k8s,kdd", {}, "nftablesMode: Auto"),
+    ("kubespray,kdd", {"nftablesmode": RawValue("FELIX_NFTABLESMODE", "Disabled")}, "calico_nftable_mode")])
+def test_the_advice_for_calico_names_what_decides(kind, environment, advice):
+    state = NodeState()
+    state.facts.update(programs=[("calico-node", "pid 1")], felix=[("environment of Felix", environment)])
+    [found] = calico_mode(*nftables_mode(state, [{
+        "apiVersion": "crd.projectcalico.org/v1", "kind": "ClusterInformation", "metadata": {"name": "default"},
+        "spec": {"clusterType": kind, "calicoVersion": "v3.31.0"}}], "node1"))
+    assert advice in found.action

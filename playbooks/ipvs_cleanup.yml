@@ -1,0 +1,19 @@
+---
+# Removes what kube-proxy's IPVS mode has left on nodes that now have another mode. Virtual servers of other programs
+# stay. Stops at the first node that is still in IPVS mode. Look at the changes first:
+#
+#   ansible-playbook -i inventory.yml metal.nodenet.ipvs_cleanup --check --diff
+#
+# Variables: nodenet_hosts; nodenet_serial, see apply.yml.
+- name: Clean up after IPVS mode
+  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
+  gather_facts: false
+  become: true
+  any_errors_fatal: true
+  serial: "{{ nodenet_serial | default([1, '20%', '100%']) }}"
+  tasks:
+    - name: Stop if the inventory is empty
+      ansible.builtin.import_tasks: tasks/check_inventory.yml
+
+    - name: Remove the virtual servers, interface, chains and sets of kube-proxy
+      metal.nodenet.ipvs_cleanup:

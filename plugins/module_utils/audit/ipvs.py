@@ -1,0 +1,223 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Compares a node in IPVS mode with its desired state. Nothing is written in this mode, so there is no plan.
+
+All that belongs to services is compared as lines, in the syntax of the tools that show it.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
+from functools import partial
+from itertools import groupby
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.chains import ipvs_chains
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.desired import ipvs_ports
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import (
+    IPVS_INTERFACE,
+    IPVS_SETS,
+    IPVS_SYSCTLS,
+    OUT_FILTER,
+    STRICT_ARP_SYSCTLS,
+    ipvs_set,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, read_cluster
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice, printable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import (
+    ACTIVE,
+    Servers,
+    is_ipv6_server,
+    join_port,
+    server_lines,
+    split_key,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import base_name
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6, Table, Tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
+    parse_address,
+    parse_network,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import summarize_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import module_result
+
+_ADDRESS = f"address of {IPVS_INTERFACE}:"
+_frontend = re.compile(r"(?:-[Aa] \S+ \[?|add \S+ |address of \S+ )([0-9a-f.:]+?)(?:\]?:(\d+) |,\w+:(\d+)|$)").match
+
+
+class _Difference(NamedTuple):
+    """A line that the node has too much, or one that it lacks."""
+
+    owner: str
+    removed: str
+    added: str
+
+
+def compare_ipvs(params: dict[str, Any], cluster: Cluster, context: RunContext, warnings: list[str],
+                 recent: Iterable[Sequence[Sequence[Any]]] = ()) -> dict[str, Any]:
+    """Return a result like that of check mode. Raises ``NetfilterError`` and ``ValueError``.
+
+    ``recent``: for each service that has changed and that ``cluster`` lacks, the objects of all its states. kube-proxy
+    changes servers and sets one by one, so a line may or may not exist unless all states agree.
+    """
+    node = context.node
+    # Of two EndpointSlices that contradict each other, kube-proxy can use either.
+    targets = {one for server in (node.virtual_servers() or {}).values()
+               for one, text in server.real_servers.items() if text == ACTIVE}
+    options = replace(options_for(params, cluster, context), is_programmed=lambda *endpoint: endpoint[2] in targets)
+    states = [[read_cluster(objects, cluster.version) for objects in one] for one in recent]
+    found = list(_sysctl_differences(node, params["strict_arp"]))
+    for family in (one.family for one in context.tools()):
+        render = partial(_desired_lines, options, family, params["scheduler"], warnings)
+        required = render(cluster)
+        allowed: dict[str, str] = {}
+        for versions in (list(map(render, one)) for one in states):
+            required.update(set.intersection(*(set(one.items()) for one in versions)))
+            allowed.update(pair for one in versions for pair in one.items())
+        tables = node.rules(family, context.options.backend, (), allow_both=False)[0].dump.tables
+        # kube-proxy skips a family that it cannot serve.
+        if required or family == IPV4 or "KUBE-IPVS-FILTER" in tables.get("filter", Table({}, {})).chains:
+            found += _line_differences(node, family, tables, required, allowed, params["exclude_cidrs"], warnings)
+            found += _rule_differences(options, family, tables, required, allowed)
+    warnings += [*cluster.warnings, *context.warnings]
+    return _result(sorted(set(found)), params, context)
+
+
+def _desired_lines(options: ProxyOptions, family: str, scheduler: str, warnings: list[str],
+                   cluster: Cluster) -> dict[str, str]:
+    """Return the service port of each line."""
+    services, lines = service_ports(cluster, options, family), {}
+    warnings += services.warnings
+    for port in ipvs_ports(services, options, family, scheduler):
+        lines.update(dict.fromkeys([
+            *(line for pair in port.servers.items() for line in server_lines(*pair)),
+            *(f"add {ipvs_set(name, family)} {member}" for name, member in port.members),
+            *(f"{_ADDRESS} {member}" for name, member in port.members if name == "IPVS-IPS"),
+            *(f"-A {OUT_FILTER} {rule}" for rule in port.drops)], port.name))
+    return lines
+
+
+def _line_differences(node: NodeState, family: str, tables: Tables, required: Mapping[str, str],
+                      allowed: Mapping[str, str], excluded: Sequence[str], warnings: list[str]) -> list[_Difference]:
+    types = {ipvs_set(name, family): kind for name, (kind, _comment) in IPVS_SETS.items()}
+    desired = {**required, **{f"create {name} {kind}": name for name, kind in types.items()}}
+    current = {*_server_lines(node.virtual_servers() or {}, family, required, excluded),
+               *(f"-A {OUT_FILTER} {rule}" for rule in tables.get("filter", Table({}, {})).chains.get(OUT_FILTER, ())),
+               *(f"{_ADDRESS} {one}" for one in node.link_addresses().get(IPVS_INTERFACE, ())
+                 if (":" in one) == (family == IPV6) and not one.startswith("fe80:"))}
+    unknown: tuple[str, ...] = ()
+    if not node.link_addresses():
+        unknown += (_ADDRESS,)
+        warnings.append(Notice("not-diagnosed", f"the addresses of {IPVS_INTERFACE} are not compared without the "
+                                                "output of ip addr in NODE.ip-addr"))
+    try:
+        for name, one in node.all_sets().items():
+            current.update([f"create {name} {one.type}", *(f"add {name} {member}" for member in one.members)]
+                           if name in types else ())
+        if not node.all_sets() and any("--match-set" in dump.text for dump in node.dumps(family).values()):
+            raise BackendError("rules use sets, but ipset is not installed or has printed none")
+    except BackendError as error:
+        unknown += ("add ", "create ")
+        warnings.append(f"the sets of IPVS mode are not compared: {error}")
+    extra = current - desired.keys() - allowed.keys()
+    owners = {place: owner for line, owner in {**allowed, **required}.items()
+              if extra and not (place := _place(line)).startswith("KUBE-")}
+    return [*(_Difference(owners.get(_place(line)) or _place(line), line, "") for line in extra),
+            *(_Difference(desired[line], "", line) for line in desired.keys() - current
+              if not line.startswith(unknown))]
+
+
+def _server_lines(servers: Servers, family: str, required: Collection[str], excluded: Sequence[str]) -> Iterator[str]:
+    """Yield the lines of the virtual servers that kube-proxy manages, without real servers that are draining."""
+    networks = [parse_network(one) for one in excluded]
+    wanted = {line[3:].partition(" -s ")[0] for line in required if line.startswith("-A -")} if networks else ()
+    for key, server in servers.items():
+        if is_ipv6_server(key) != (family == IPV6) or key.startswith("-f") or (key not in wanted and any(
+                one.contains(parse_address(split_key(key)[1])) for one in networks)):
+            continue
+        yield from (line for line in server_lines(key, server)
+                    if not line.endswith(" -w 0") or f"{line[:-1]}1" in required)
+
+
+def _place(line: str) -> str:
+    """Return the address and port that a line is about; otherwise the name of its set or chain."""
+    found = None if "-LOOP-BACK " in line else _frontend(line)
+    if found is None:
+        return line.split(" ")[1]
+    return join_port(found[1], found[2] or found[3]) if found[2] or found[3] else found[1]
+
+
+def _rule_differences(options: ProxyOptions, family: str, tables: Tables, required: Mapping[str, str],
+                      allowed: Mapping[str, str]) -> Iterator[_Difference]:
+    def users(lines: Mapping[str, str]) -> dict[str, set[str]]:
+        by_set: dict[str, set[str]] = {}
+        for line, owner in lines.items():
+            if line.startswith("add "):
+                by_set.setdefault(line.split(" ")[1], set()).add(owner)
+        return by_set
+
+    services = users(required)
+    used = {name for table in tables.values() for chain, rules in table.chains.items() if chain != "KUBE-IPVS-FILTER"
+            for rule in rules for name in re.findall(r"--match-set (\S+)", rule)}
+    filled = services.keys() | (users(allowed).keys() & used)
+    desired = ipvs_chains(options, family, [name for name in IPVS_SETS if ipvs_set(name, family) in filled])
+    for plan in plan_family(tables, desired).tables:
+        changes = [*((one.chain.name, one.before or (), one.chain.rules) for one in plan.writes),
+                   *((one.parent, one.before, one.after) for one in plan.edits)]
+        for chain, before, after in changes:
+            removed, added = changed_rules(before, after)
+            head = f"{base_name(family)} -t {plan.table}"
+            if not removed and not added:
+                yield (_Difference(chain, f"{head} {chain}: another order", f"{head} {chain}: the order of kube-proxy")
+                       if before else _Difference(chain, "", f"{head} -N {chain}"))
+            yield from (_Difference(chain, f"{head} -A {chain} {rule}", "") for rule in removed)
+            for rule in added:
+                owners = [one for name in re.findall(r"--match-set (\S+)", rule) for one in services.get(name, ())]
+                yield from (_Difference(owner, "", f"{head} -A {chain} {rule}") for owner in owners or [
+                    chain if chain.startswith("KUBE-") else f"{chain}->{target_of(rule)}"])
+
+
+def _sysctl_differences(node: NodeState, strict_arp: bool) -> Iterator[_Difference]:
+    for path, value in {**IPVS_SYSCTLS, **(STRICT_ARP_SYSCTLS if strict_arp else {})}.items():
+        name = path.replace("/", ".")
+        if node.sysctl(path) not in ("", value):
+            yield _Difference(name, f"{name} = {node.sysctl(path)}", f"{name} = {value}")
+
+
+def _result(found: Sequence[_Difference], params: Mapping[str, Any], context: RunContext) -> dict[str, Any]:
+    if not found:
+        return module_result(PlanSummary(), (), (), 0, context.timer)
+    sides = {"removed": {one.removed for one in found} - {""}, "added": {one.added for one in found} - {""}}
+    counts = {**PlanSummary().counts, "rules": {"changed": 0, **{side: len(lines) for side, lines in sides.items()}}}
+    summary = PlanSummary(True, (), counts, hashlib.sha256(ascii(found).encode()).hexdigest())
+    endpoints = [line for lines in sides.values() for line in lines if "-LOOP-BACK " not in line or line[0] != "a"]
+    cause = "" if context.node.virtual_servers() else Notice("flushed", "there are no virtual servers on this node")
+    return {**module_result(summary, [_diff(found, context.options.diff_limit)], (), 0, context.timer),
+            "differences": explain_kinds(params, context.node, summarize_kinds(found), cause,
+                                         [bool(endpoints), *(line.endswith(ACTIVE) for line in endpoints)])}
+
+
+def _diff(found: Sequence[_Difference], limit: int) -> dict[str, str]:
+    before: list[str] = []
+    after = [f"# only the first {limit} of {len(found)} lines (diff_limit)"] if 0 < limit < len(found) else []
+    for owner, group in groupby(found[:limit or None], lambda one: one.owner):
+        _owners, removed, added = zip(*group)
+        before += filter(None, [f"# {owner}", *removed])
+        after += filter(None, [f"# {owner}", *added])
+    old, new = ("".join(f"{printable(one)}\n" for one in lines) for lines in (before, after))
+    return {"before_header": "ipvs", "after_header": "ipvs", "before": old, "after": new}

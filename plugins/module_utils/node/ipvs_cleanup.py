@@ -1,0 +1,83 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The module ``ipvs_cleanup``: removes what kube-proxy's IPVS mode has left."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE, IPVS_SIGN
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.old_state import OldIpvs, find_old_ipvs
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, IPVS, NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import server_lines
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import delete_interface
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import base_name
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipvs import delete_virtual_servers
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.detection import Warn
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions, common_arguments
+
+
+def clean_up_ipvs(check_mode: bool, warn: Warn) -> dict[str, Any]:
+    """Return the module's result. Raises ``NetfilterError``."""
+    defaults = {name: one.get("default") for name, one in common_arguments().items()}
+    context = RunContext(RunOptions.from_params(defaults, check_mode=False), ())
+    node, running = context.node, ask_proxy(context.node)
+    mode = NFTABLES if TABLE in node.table_names() else IPTABLES if any(
+        "-j KUBE-NODEPORTS\n" in one.dump.text and IPVS_SIGN not in one.dump.text
+        for one in context.rules_to_remove()) else ""
+    old = find_old_ipvs(context, mode)
+    if (running and running.mode == IPVS) or (old and not mode):
+        raise NetfilterError("IPVS still serves the services of this node. Switch kube-proxy to another mode first, "
+                             "and wait until it has written its rules. Nothing was changed")
+    if node.virtual_servers() is not None and not find_tool("ipset"):
+        raise NetfilterError("no ipset on this node: install the ipset package. The sets tell which virtual servers "
+                             "belong to kube-proxy. Nothing was changed")
+    if old.in_use:
+        warn(f"These stay, because rules of other programs use them: {', '.join(dict.fromkeys(old.in_use))}")
+    if old and not check_mode:
+        _remove(old)
+    before = "".join(f"{printable(line)}\n" for line in _lines(old))
+    return {"changed": bool(old), "removed": old.describe(),
+            "kept_servers": sorted((node.virtual_servers() or {}).keys() - old.servers.keys()),
+            "diff": [{"before_header": "ipvs", "after_header": "ipvs", "before": before, "after": ""}] if old else []}
+
+
+def _remove(old: OldIpvs) -> None:
+    """Remove the sets last, so that the next run can continue an interrupted one."""
+    try:
+        if old.servers:
+            delete_virtual_servers(old.servers)
+        if old.addresses is not None:
+            delete_interface(IPVS_INTERFACE)
+        for current, table, jumps, chains in old.rules:
+            current.tool.restore("\n".join([f"*{table}", *(f":{one} - [0:0]" for one in chains),
+                                            *(f"-D {one}" for one in jumps), *(f"-X {one}" for one in chains),
+                                            "COMMIT", ""]))
+        for name in old.sets:
+            Ipset().destroy(name)
+    except NetfilterError as error:
+        raise ReconcileError(f"{error}. A part may have been removed. Run it again", {"changed": True}) from None
+
+
+def _lines(old: OldIpvs) -> Iterator[str]:
+    for key, server in sorted(old.servers.items()):
+        yield from (f"ipvsadm {line}" for line in server_lines(key, server))
+    if old.addresses is not None:
+        yield f"interface {IPVS_INTERFACE} with {len(old.addresses)} addresses"
+    for current, table, jumps, chains in old.rules:
+        head = f"{base_name(current.tool.family)}-{current.tool.backend} -t {table}"
+        yield from (f"{head} -A {one}" for one in jumps)
+        for chain in chains:
+            yield f"{head} -N {chain}"
+            yield from (f"{head} -A {chain} {rule}" for rule in current.dump.tables[table].chains[chain])
+    yield from (f"ipset {name} with {len(one.members)} members" for name, one in sorted(old.sets.items()))
