@@ -41,7 +41,7 @@ help:
 	@echo "make test-all   Run all tests and checks: test, all static checks, slow tests, versions. Needs root"
 	@echo "make lint       Run all static checks: style, types, documentation, build. 5 minutes"
 	@echo
-	@echo "make molecule   Run all scenarios on podman containers. 20 minutes, needs root"
+	@echo "make molecule   Run all scenarios on podman containers. Needs root"
 	@echo "                Run some: SCENARIO=\"kube_nat fleet\" RELEASE=trixie BACKEND=legacy"
 	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. 2 hours, needs root"
 	@echo "make versions   Test the newest ansible-core, and a node with the oldest Python. 10 minutes, needs root"
@@ -49,7 +49,7 @@ help:
 	@echo "make vm         Test IPVS mode, and apply without loaded modules, on Debian's kernel in QEMU. Needs the same"
 	@echo "make live       Run both, and test beside the real kube-proxy, API server and Felix. Needs the same"
 	@echo "                Other versions of kube-proxy: PROXY=\"1.30.3 1.32.3\""
-	@echo "                Felix, and versions that conda-forge lacks: NODENET_BINARIES=DIRECTORY, see docs/testing.md"
+	@echo "                Felix, and versions that conda-forge lacks: NODENET_BINARIES=DIRECTORY, see CONTRIBUTING.md"
 	@echo "make record     Record the rules of the real kube-proxy for tests/conformance, and audit them: PROXY=1.34.3"
 	@echo "make mutations  Test the scenarios: each must detect faults built into the collection. 1 hour, needs root"
 	@echo "                Run some: SCENARIO=kube_nat"

@@ -6,8 +6,8 @@ readme: README.md
 authors:
   - The metal.nodenet authors
 description: >-
-  Audits and creates the iptables rules and IP sets of kube-proxy and Calico's Felix on bare-metal Kubernetes nodes. The
-  rules are computed from the objects of the cluster. Rules of other programs are never changed.
+  Audits, explains and writes the iptables, ipset and nftables state of kube-proxy and Calico's Felix on bare-metal
+  Kubernetes nodes, and audits IPVS mode. Rules of other programs are never changed.
 license:
   - GPL-3.0-or-later
 tags:

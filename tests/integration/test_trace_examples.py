@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""docs/trace.md shows what the command prints in these cases."""
+"""data/trace_examples.md shows what the command prints in these cases."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from support.agent import Agent
 from support.builders import endpoint, endpoint_slice, service
 from support.node import Node
 
-PAGE = (Path(__file__).parents[2] / "docs/trace.md").read_text(encoding="utf-8")
+PAGE = (Path(__file__).parent / "data/trace_examples.md").read_text(encoding="utf-8")
 EXAMPLES = [example.splitlines() for example in re.findall(r"```\n\$ nodenet\.pyz (trace .*?)\n```", PAGE, re.DOTALL)]
 pytestmark = pytest.mark.usefixtures("routing")
 
@@ -69,3 +69,8 @@ def test_the_page_shows_what_the_command_prints(nft_agent: Agent, prepare: Calla
     for line in expected:
         # Each line of the page is below the one before it.
         assert line == "…" or line in printed, line
+
+
+def test_the_manual_shows_tested_examples():
+    manual = (Path(__file__).parents[2] / "docs/explain.md").read_text(encoding="utf-8")
+    assert [block in PAGE for block in manual.split("```") if "$ nodenet.pyz" in block] == [True, True]

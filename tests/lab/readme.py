@@ -19,7 +19,8 @@ def _find(pattern: str) -> str:
     return found[1]
 
 
-INVENTORY_FILE = _find(r"`(\S+\.nodenet\.yml)`")
-INVENTORY = _find(r"^```yaml\n([^`]+)")
+INSTALL = shlex.split(_find(r"^(ansible-galaxy .*)"))
+INVENTORY_FILE = _find(r"> (\S+\.nodenet\.yml)")
+INVENTORY = _find(r"^echo '(.*)' >") + "\n"
 AUDIT = shlex.split(_find(r"^(ansible-playbook .*metal\.nodenet\.verify.*)"))
 USER = _find(r"--user (\w+)")

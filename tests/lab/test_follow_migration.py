@@ -34,8 +34,7 @@ def _steps(heading: str) -> list[str]:
     """Return the blocks of commands in a section, for all nodes of the lab instead of node1."""
     section = _PAGE.partition(f"\n## {heading}\n")[2].split("\n## ")[0].replace("\\\n", "")
     section = section.replace("node node1", "node node1 node2 node3").replace("--limit node1", "--limit nodes")
-    return re.findall(r"```\n(.*?)```", section.replace(
-        "-i inventory.yml", f"-i {readme.INVENTORY_FILE} --user {readme.USER} -e @lab.yml"), re.DOTALL)
+    return re.findall(r"```\n(.*?)```", section, re.DOTALL)
 
 
 def _run(lab: Lab, step: str, *options: str) -> str:
@@ -76,8 +75,8 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
     install, stop_proxy, apply = _steps("From kube-proxy to follow")
     start_proxy, remove, delete_account = _steps("Back to kube-proxy")
     # The nodes cannot install packages.
-    lab.ctl.write("lab.yml", "{follow_service_manager: none, node_prerequisites: false, ansible_pipelining: true,"
-                             " nodenet_serial: 3}")
+    lab.ctl.write("group_vars/nodes.yml", "{follow_service_manager: none, node_prerequisites: false,"
+                                          f" ansible_pipelining: true, ansible_user: {readme.USER}}}")
     # Its mode is not that of the ConfigMap.
     lab.ctl.write("host_vars/node3.yml", "kube_nat_mode: nftables")
     expected = {name: (_behaviour(node.network), _labels(node.network)) for name, node in lab.nodes.items()}

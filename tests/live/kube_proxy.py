@@ -60,7 +60,7 @@ def kube_proxy(one: Node, proxy: Proxy, folder: Path, node_name: str, **configur
         end = time.monotonic() + _SECONDS
         while one.status("bash", "-c", _HAS_SYNCED):
             assert time.monotonic() < end and program.poll() is None, (folder / "log").read_text()[-5000:]
-            time.sleep(0.3)
+            time.sleep(0.1 + (time.monotonic() - end + _SECONDS) / 10)
         yield
 
 

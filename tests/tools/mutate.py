@@ -2,7 +2,7 @@
 
     mutate.py [WORD ...]      only faults of a scenario with this name, or with this text in their description
 
-molecule/mutations.yml lists the faults. Prints the rows of the table in docs/testing.md: which step detected the fault.
+molecule/mutations.yml lists the faults. Prints which step detected the fault.
 Exits with code 1 if a fault was not detected. The Makefile sets the environment.
 """
 

@@ -37,7 +37,7 @@ _target = re.compile(r"\bmake ([a-z]+)\b").findall
 _heading = re.compile(r"^#+ (.+)$", re.MULTILINE).findall
 
 #: Maximum number of lines of the pages that must stay short.
-_LONGEST = {"README.md": 120, "docs/architecture.md": 150}
+_LONGEST = {"README.md": 120, "docs/architecture.md": 160}
 
 #: Terms that the glossary in docs/architecture.md replaced (regular expressions), and what to write instead.
 _REPLACED_TERMS = {
@@ -98,7 +98,7 @@ def test_paths_exist(document: Path) -> None:
 def _paths(document: Path) -> Iterator[str]:
     for word in _code(_text(document)):
         file = word.partition("::")[0]
-        about_code = document.name == "architecture.md" and "/" in file and file.endswith(".py")
+        about_code = document.name in ("architecture.md", "CONTRIBUTING.md") and re.search(r"/.*\.py$", file)
         if _path(file.replace("*", "x")) and (file.startswith(_FOLDERS) or about_code):
             yield file
 
@@ -162,13 +162,13 @@ def _text_files() -> Iterator[Path]:
             yield path
 
 
-def test_messages_in_the_runbook_exist() -> None:
+def test_messages_in_the_manual_exist() -> None:
     sources = [path for folder in ("plugins", "playbooks", "roles") for path in (_TOP / folder).rglob("*")
                if path.suffix in (".py", ".yml")]
     # Join Python texts that continue on the next line, then ignore line breaks.
     code = " ".join(re.sub(r'"\s*\n\s*f?"', "", _text(path)) for path in sources)
     code = re.sub(r"\s+", " ", code)
-    rows = re.findall(r"^\| (.*?) \|", _text(_TOP / "docs/runbook.md").partition("## Messages")[2], re.MULTILINE)
+    rows = re.findall(r"^\| (.*?) \|", _text(_TOP / "docs/findings.md").partition("## Messages")[2], re.MULTILINE)
     messages = [message for row in rows for message in _code(row)]
     assert messages
     for message in messages:
@@ -177,8 +177,8 @@ def test_messages_in_the_runbook_exist() -> None:
             assert part.strip(" :,") in code, message
 
 
-def test_the_migration_page_lists_everything_the_collection_owns() -> None:
-    text = _text(_TOP / "docs/migration.md")
+def test_the_design_page_lists_everything_the_collection_owns() -> None:
+    text = _text(_TOP / "docs/architecture.md")
     for module in (calico_names, kube_names):
         for name, value in vars(module).items():
             if name.isupper() and name.lstrip("_") == name:
@@ -188,7 +188,7 @@ def test_the_migration_page_lists_everything_the_collection_owns() -> None:
 
 def test_every_page_is_in_an_index() -> None:
     docs = _TOP / "docs"
-    listed = {(index.parent / link.partition("#")[0]).resolve() for index in docs.rglob("README.md")
+    listed = {(index.parent / link.partition("#")[0]).resolve() for index in (docs / "README.md", _TOP / "README.md")
               for link in _link(_text(index))}
     missing = set(docs.rglob("*.md")) - listed - {docs / "README.md"}
     assert not missing, missing

@@ -1,0 +1,53 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The commands of the README and of the manual run as written. ``test_follow_migration.py`` runs those of follow.md."""
+
+from __future__ import annotations
+
+import re
+
+import yaml
+from lab import readme
+from support.playbooks import PlaybookRun
+
+
+def run_page(lab, name):
+    """Run each command of a page in a shell, and yield its output."""
+    blocks = (readme.TOP / "docs" / name).read_text(encoding="utf-8").split("```")[1::2]
+    for line in (line for block in blocks if block.startswith("\nansible") for line in block.strip().splitlines()):
+        done = lab.ctl.run("bash", "-c", line)
+        yield PlaybookRun(done.returncode, done.stdout, done.stderr).ok().stdout
+
+
+def test_the_installation_and_the_task_of_the_readme(lab):
+    output = lab.exec("ctl", "env", "-C", str(readme.TOP), "ANSIBLE_COLLECTIONS_PATH=/run/readme", *readme.INSTALL)
+    assert "installed successfully" in output
+    task = re.search(r"```yaml\n([^`]*# (kubectl .*)[^`]*)", (readme.TOP / "README.md").read_text(encoding="utf-8"))
+    lab.ctl.write("cluster.json", lab.exec("ctl", *task[2].split()))
+    lab.ctl.write("own.yml", yaml.safe_dump([
+        {"hosts": "node1", "become": True, "gather_facts": False, "tasks": yaml.safe_load(task[1])}]))
+    assert not lab.playbook("own.yml").ok().changed()
+
+
+def test_the_pages_on_audits(lab):
+    whole, first, second, merged = run_page(lab, "audit.md")
+    collected, _nothing, saved = run_page(lab, "files.md")
+    assert all("3 nodes: 3 ok" in one for one in (whole, merged, collected, saved))
+    assert "1 node: 1 ok" in first
+    assert "2 nodes: 2 ok" in second
+
+
+def test_the_page_on_change_windows(lab):
+    example = yaml.safe_load((readme.TOP / "playbooks/example/group_vars/nodes.yml").read_text())
+    lab.ctl.write("group_vars/nodes.yml", yaml.safe_dump(
+        {**example, "kube_nat_masquerade_all": True, "ansible_pipelining": True}))
+    for proxy in lab.proxies.values():
+        proxy.stop()
+    _prepared, planned, applied, verified, rolled_back, removed = run_page(lab, "runbook.md")
+    assert "3 nodes: 3 to change" in planned
+    assert "3 nodes: 3 changed" in applied
+    assert "3 nodes: 3 ok" in verified
+    assert "3 nodes: 3 rolled back" in rolled_back
+    assert "3 nodes: 3 changed" in removed
+    assert "KUBE-SVC" not in lab.exec("node1", "iptables-save")
