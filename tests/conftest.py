@@ -28,9 +28,10 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
         if hasattr(item, "callspec") and "legacy" in item.callspec.params.values():
             item.add_marker(pytest.mark.slow)
         sampled = item.get_closest_marker("sampled")
-        if sampled and not item.get_closest_marker("slow"):
-            test = item.nodeid.partition("[")[0]
+        if sampled:
+            test = f"{item.nodeid.partition('[')[0]} {bool(item.get_closest_marker('slow'))}"
             if seen[test] % sampled.kwargs["every"]:
+                item.add_marker(pytest.mark.exhaustive)
                 item.add_marker(pytest.mark.slow)
             seen[test] += 1
         if LONG:

@@ -65,6 +65,7 @@ def agent(fleet: Fleet, host: str, command: str) -> subprocess.CompletedProcess[
 
 
 @pytest.mark.slow
+@pytest.mark.timeout(900)
 def test_plan_apply_verify_heal_restore_roll_back_and_remove(fleet: Fleet) -> None:
     fleet.set_variables(**CALICO, nodenet_cluster_file="cluster.json", node_name="{{ inventory_hostname }}",
                         node_prerequisites=False, persistence_units="never")

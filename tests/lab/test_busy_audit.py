@@ -37,6 +37,7 @@ def frozen(lab, churn, seconds):
             proxy.thaw()
 
 
+@pytest.mark.timeout(900 + 60 * AUDITS)
 @pytest.mark.parametrize(("rate", "services"), [(2, 3), (20, 60)])
 def test_only_a_frozen_kube_proxy_differs(lab, rate, services):
     with lab.churn(rate, services) as churn:

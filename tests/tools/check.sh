@@ -4,7 +4,7 @@
 #   check.sh lint    all static checks
 #   check.sh demo    the demo
 #   check.sh test    the fast static checks, all tests that are not marked as slow, the demo, and one scenario
-#   check.sh slow    the other static checks, and the tests that are marked as slow
+#   check.sh slow    the other static checks, and the tests that are marked as slow, or as the variable SLOW says
 #
 # The Makefile runs this script. It sets PATH, VENV and ANSIBLE_COLLECTIONS_PATH, and runs setup.sh first.
 set -euo pipefail
@@ -126,7 +126,7 @@ case $what in
     slow)
         slow_checks
         section 'pytest: slow tests'
-        run_pytest -m slow tests
+        run_pytest -m "${SLOW:-slow}" tests
         ;;
     *)
         printf 'unknown: %s\n' "$what" >&2

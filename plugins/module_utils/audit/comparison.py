@@ -11,7 +11,6 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosis import diagnose
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs import compare_ipvs
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
@@ -125,6 +124,7 @@ class Comparison(NamedTuple):
         def carry_out() -> dict[str, Any]:
             if found.params.get("mode") != IPVS:
                 return run(context, partial(build, found, context), warnings.append).result
+            from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs import compare_ipvs
             cluster, recent = ipvs(found, warnings)
             return compare_ipvs(found.params, cluster, context, warnings, recent)
 

@@ -42,8 +42,11 @@ def diagnose(found: Detection, cluster: Cluster, context: RunContext, changing: 
     pools, mode = pool_networks(found.objects or ()), found.params["mode"]
     addresses = [*options.local_addresses, *options.node_ips.values()]
     findings = list(sysctl_findings(node))
-    if mode != IPVS and may_have_ipvs(context) and (old := find_old_ipvs(context, mode)):
-        findings.append(finding("old-ipvs", "", f"IPVS mode has left {old.describe()}"))
+    try:
+        if mode != IPVS and may_have_ipvs(context) and (old := find_old_ipvs(context, mode)):
+            findings.append(finding("old-ipvs", "", f"IPVS mode has left {old.describe()}"))
+    except NetfilterError as error:
+        findings.append(finding("not-diagnosed", "", str(error)))
     for family in (one for one in context.families() if cluster.ports[one]):
         try:
             rules, notes = read_all_rules(node, family, addresses)

@@ -9,13 +9,11 @@ import base64
 import json
 import zlib
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import lru_cache
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison, earlier_runs_fact
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import with_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import NOTE, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.incomplete import audit_incomplete
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import local_sources
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
@@ -28,7 +26,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import code
 from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import read_earlier_runs
 from ansible_collections.metal.nodenet.plugins.module_utils.node.modules import MODULES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
@@ -58,7 +55,7 @@ class AuditRequest(NamedTuple):
                 for name, params in self.modules.items()}
 
 
-def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] = SavedState) -> dict[str, Any]:
+def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | None = None) -> dict[str, Any]:
     """Return the results by module as ``modules``, and if it is wanted, the captured ``state``."""
     kernel = KernelState(read_only=True)
     for name, params in request.modules.items():
@@ -67,14 +64,18 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] = S
             kernel.facts[earlier_runs_fact(name)] = earlier.params, sorted(earlier.explicit)
     if request.wanted == STATE:
         return {"state": _capture(kernel)}
-    saved = lru_cache(maxsize=None)(open_saved)
+    saved: dict[str, NodeState] = {}
     results, suspect = {}, False
     for name, one in request.comparisons().items():
-        node = saved(one.params["saves"]) if one.params["saves"] else kernel
-        incomplete = audit_incomplete(one, node) if one.params["saves"] else None
-        if incomplete:
-            results[name] = public_result(name, *incomplete)
-            continue
+        node: NodeState = kernel
+        if path := one.params["saves"]:
+            # A node compiles each import in each run, and does not need these.
+            from ansible_collections.metal.nodenet.plugins.module_utils.audit.incomplete import audit_incomplete
+            from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
+            node = saved[path] = saved.get(path) or (open_saved or SavedState)(path)
+            if incomplete := audit_incomplete(one, node):
+                results[name] = public_result(name, *incomplete)
+                continue
         result, diagnose = one.audit(node)
         diagnosis = diagnose()
         results[name] = public_result(name, result, diagnosis)

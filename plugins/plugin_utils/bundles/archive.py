@@ -134,6 +134,10 @@ def _entries(path: str) -> Iterator[_Entry]:
         guarded: Any = _SmallReads(file)
         with tarfile.open(fileobj=guarded, mode="r:") as tar:
             for entry in tar:
+                # tarfile keeps all headers, and the sizes of the entries do not include them.
+                entry.pax_headers, entry.linkname, entry.uname, entry.gname = {}, "", "", ""
+                if entry.offset > limits.ARCHIVE_BYTES:
+                    raise InputError(f"has more than {limits.ARCHIVE_BYTES} bytes after decompression")
                 yield (entry.name + "/" * entry.isdir(), entry.size,
                        partial(tar.extractfile, entry) if entry.isfile() else None)
         # tarfile takes a missing or damaged header for the end.
