@@ -38,7 +38,7 @@ def misspelled(names: Iterable[str]) -> Iterator[tuple[str, str]]:
     for name in names:
         if not isinstance(name, str) or not name.startswith(_PREFIXES) or name in _KNOWN:
             continue
-        prefix = next(one for one in _PREFIXES if name.startswith(one))
+        prefix = max(filter(name.startswith, _PREFIXES))
         ending = name.removeprefix(prefix)
         similar = [prefix + one for one in get_close_matches(ending, _ENDINGS[prefix], 1,
                                                              _OWN_SIMILARITY if prefix in _OWN else _SIMILARITY)]

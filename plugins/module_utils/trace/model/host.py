@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import lru_cache
 from socket import AF_INET, AF_INET6, inet_ntop
-from typing import NamedTuple
+from typing import NamedTuple, Optional
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
@@ -20,7 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 #: Addresses that always stand for all hosts of a network: 255.255.255.255 and 0.0.0.0.
 _BROADCAST = (0xFFFFFFFF, 0)
 
-FindSet = Callable[[str], "CurrentSet | None"]
+FindSet = Callable[[str], Optional[CurrentSet]]
 
 
 class Addresses(NamedTuple):
