@@ -197,6 +197,19 @@ def test_rules_that_were_flushed_just_before_an_update_are_restored(agent: Agent
         program.wait_until_current(api)
 
 
+def test_a_flush_during_an_update_is_repaired(agent, api, shims, monkeypatch):
+    flush = f"{agent.node.tool('ipv6')} -w -t nat -F KUBE-SERVICES"
+    for tool in ("iptables-restore", agent.node.tool("ipv4", "-restore")):
+        shims.add(tool, f'rm "$HERE/armed" 2>/dev/null && {flush}\nexec "$REAL" "$@"')
+    monkeypatch.setenv("PATH", shims.environment["PATH"])
+    with follower(agent) as program:
+        program.wait_for_update()
+        (shims.folder / "armed").touch()
+        api.put(endpoint_slice("10.244.9.9", name="s3-a", service_name="s3"))
+        program.wait_for_log("missing: rules of chain KUBE-SERVICES in ipv6 nat")
+        program.wait_until_current(api)
+
+
 def test_the_program_waits_while_another_run_guards_the_node(agent: Agent, api: ClusterApi) -> None:
     with follower(agent) as program:
         program.wait_for_update()

@@ -42,12 +42,12 @@ def ipvs_ports(services: ServicePorts, options: ProxyOptions, family: str, sched
     accepting = options.nodeport_ips(family) if options.nodeport_networks(family) else [
         one for one in options.local_addresses if family_of(one) == family and not one.startswith("fe80:")]
     accepting = [one for one in accepting if not is_loopback(parse_address(one))]
-    text = f"-s {scheduler}{' -b mh-port' * (scheduler == 'mh')}"
+    flags = " -b mh-port" * (scheduler == "mh")
     for port, endpoints in zip(services.ports, services.endpoints):
         selected, protocol = select_endpoints(port, endpoints, options), port.key.protocol
         # Unlike the other modes, the policy Local falls back to the endpoints on all nodes.
         internal, external = (VirtualServer(
-            f"{text} -p {port.sticky_max_age_seconds}" if port.sticky_max_age_seconds else text,
+            f"-s {scheduler}" + f" -p {port.sticky_max_age_seconds}" * bool(port.sticky_max_age_seconds) + flags,
             {one.target: ACTIVE for one in (is_local and selected.local) or selected.cluster})
             for is_local in (port.internal_policy_local, port.external_policy_local))
         node_ips = accepting if port.node_port else []

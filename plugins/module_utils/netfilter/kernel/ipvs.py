@@ -87,9 +87,6 @@ def _about(command: int, fields: _Fields) -> bytes:
 def _options(fields: _Fields) -> Iterator[str]:
     scheduler, flags = fields[_SCHEDULER].rstrip(b"\0").decode(), _number(fields[_FLAGS][:4])
     yield f"-s {scheduler}"
-    names = (f"{scheduler}-fallback", f"{scheduler}-port") if scheduler in ("sh", "mh") else ("flag-1", "flag-2")
-    if flags & sum(_SCHEDULER_FLAGS):
-        yield "-b " + ",".join(name for name, bit in zip((*names, "flag-3"), _SCHEDULER_FLAGS) if flags & bit)
     if flags & _PERSISTENT:
         yield f"-p {_number(fields[_TIMEOUT])}"
         mask = fields[_NETMASK]
@@ -98,6 +95,9 @@ def _options(fields: _Fields) -> Iterator[str]:
             yield f"-M {text}"
     if flags & _ONE_PACKET:
         yield "-o"
+    names = (f"{scheduler}-fallback", f"{scheduler}-port") if scheduler in ("sh", "mh") else ("flag-1", "flag-2")
+    if flags & sum(_SCHEDULER_FLAGS):
+        yield "-b " + ",".join(name for name, bit in zip((*names, "flag-3"), _SCHEDULER_FLAGS) if flags & bit)
 
 
 def _real_server(fields: _Fields) -> tuple[str, str]:

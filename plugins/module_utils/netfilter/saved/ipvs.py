@@ -32,7 +32,7 @@ def read_ipvsadm(text: str, skipped: list[int]) -> dict[str, VirtualServer]:
         elif found := _virtual(command):
             key = found[1]
             # Older versions of ipvsadm do not know the names of the flags of mh.
-            servers[key] = VirtualServer(found[2].replace("mh -b flag-2", "mh -b mh-port"), {})
+            servers[key] = VirtualServer(found[2].replace("flag-2", "mh-port") if " mh " in command else found[2], {})
         elif is_terminal_line(line):
             skipped.append(number)
         elif line and not line.startswith(("#", "IP Virtual Server ", "Prot ", "-> RemoteAddress")):
@@ -45,6 +45,7 @@ def _as_command(line: str, key: str) -> str:
         return f"-a {key} -r {found[1]} {_WORDS[found[2]]} -w {found[3]}"
     if found := _listed_virtual(line):
         words = [f"-b {word.strip('()')}" if word[0] == "(" else _WORDS.get(word, word) for word in found[5].split()]
+        words.sort(key=lambda word: word.startswith("-b"))
         return " ".join(["-A", SERVER_OPTIONS.get(found[1].lower(), "-f"), found[2] + " -6" * bool(found[3]), "-s",
                          found[4], *words])
     return line

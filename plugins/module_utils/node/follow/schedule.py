@@ -11,6 +11,7 @@ _BURST = 2
 _RETRY_SECONDS = 5.0
 #: A complete comparison with the kernel may take this part of the time. So on a large node, it is less frequent.
 _MAX_LOAD = 0.005
+_MOST_PERIODS = 20
 
 
 class Schedule:
@@ -49,4 +50,5 @@ class Schedule:
         self._allowed -= 1
         self._retry = now if successful else now + _RETRY_SECONDS
         if compared and successful:
-            self._next_comparison = now + max(self._sync_period, (now - started) / _MAX_LOAD)
+            self._next_comparison = now + min(max(self._sync_period, (now - started) / _MAX_LOAD),
+                                              _MOST_PERIODS * self._sync_period)

@@ -28,7 +28,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fin
     rules_fingerprint,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import LEGACY, Iptables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import describe_counts
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard
@@ -96,8 +96,6 @@ class ModuleUpdater:
             return None
         params = configuration.params_for_rerun()
         options = RunOptions.from_params(params, check_mode=False)
-        # On nft, the first comparison cannot tell whether other programs change rules while it reads them.
-        is_first = self._known is None
         before = self._read_fingerprints() if self._known and (compare or self.is_untouched()) else []
         known, self._known, self._input = self._known, None, None
         warnings: list[str] = []
@@ -113,10 +111,9 @@ class ModuleUpdater:
         self._rules = None if done.plans[0].name == "nftables" else [
             one._replace(dump=self._known.dumps(one.tool.family)[one.tool.backend]) for one in context.rules()]
         has_sets = bool(module.absent_state(IPV4).owned_sets)
-        after = self._read_fingerprints() if (before or is_first) and not has_sets else []
-        # On legacy, the update itself changes the fingerprints, but its verification compares whole tables.
-        is_legacy = any(one.tool.backend == LEGACY for one in self._rules or ())
-        self._fingerprints = after if is_legacy or after == before else []
+        # On legacy, the update itself can change the fingerprints. That cannot be told from a change by another program
+        # at the same time, so the next check reads the rules.
+        self._fingerprints = before if before and not has_sets and self._read_fingerprints() == before else []
         self._input = new_input
         for warning in warnings:
             if warning not in self._warnings:
