@@ -99,7 +99,7 @@ def configuration_of(case: Case) -> dict[str, Any]:
         "iptables": {"masqueradeAll": config["masquerade_all"], "masqueradeBit": config["masquerade_bit"],
                      "localhostNodePorts": config["localhost_nodeports"], "minSyncPeriod": "0.1s"},
         "nftables": {"masqueradeAll": config["masquerade_all"], "minSyncPeriod": "0.1s"},
-        "ipvs": config.get("ipvs", {}),
+        "ipvs": {"syncPeriod": "1h", **config.get("ipvs", {})},
     }
 
 
