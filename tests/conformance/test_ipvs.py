@@ -90,7 +90,8 @@ def test_each_missing_line_is_named(tmp_path, name, suffix, pattern):
     (":80 -s rr -p 10800", ":80 -s rr", {"changed": [WEB]}),
     ("10.244.2.5", "10.244.2.99", {"stale": [WEB]}),
     (r"\Z", "-a -t 10.96.0.10:80 -r 10.244.9.9:8080 -m -w 0\n", {}),
-    (r"\Z", "-A -t 10.96.9.9:80 -s rr\n", {"left-over": ["10.96.9.9:80"]}),
+    (r"\Z", "-A -t 10.96.9.9:80 -s rr\n", {"left-over": ["10.96.9.9:80/tcp"]}),
+    (r"\Z", "-A -u 10.96.0.10:80 -s rr\n", {"left-over": ["10.96.0.10:80/udp"]}),
 ])
 def test_damaged_servers(tmp_path, pattern, new, expected):
     saved = Saved(tmp_path, "s09-affinity")

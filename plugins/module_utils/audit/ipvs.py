@@ -35,6 +35,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import Noti
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import (
     ACTIVE,
+    SERVER_OPTIONS,
     Servers,
     is_ipv6_server,
     join_port,
@@ -57,7 +58,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.difference
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import module_result
 
 _ADDRESS = f"address of {IPVS_INTERFACE}:"
-_frontend = re.compile(r"(?:-[Aa] \S+ \[?|add \S+ |address of \S+ )([0-9a-f.:]+?)(?:\]?:(\d+) |,\w+:(\d+)|$)").match
+_member = re.compile(r"([^,]+),(\w+):(\d+)").match
 
 
 class _Difference(NamedTuple):
@@ -156,10 +157,13 @@ def _server_lines(servers: Servers, family: str, required: Collection[str], excl
 
 def _place(line: str) -> str:
     """Return the address and port that a line is about; otherwise the name of its set or chain."""
-    found = None if "-LOOP-BACK " in line else _frontend(line)
-    if found is None:
-        return line.split(" ")[1]
-    return join_port(found[1], found[2] or found[3]) if found[2] or found[3] else found[1]
+    command, name, rest = line.split(" ", 2)
+    if name in SERVER_OPTIONS.values():
+        protocol, address, port = split_key(f"{name} {rest}")
+        return f"{join_port(address, port)}/{protocol}"
+    if command == "add" and "LOOP-BACK" not in name and (found := _member(rest)):
+        return f"{join_port(found[1], found[3])}/{found[2]}"
+    return line.rpartition(" ")[2] if line.startswith(_ADDRESS) or name.endswith("IPVS-IPS") else name
 
 
 def _rule_differences(options: ProxyOptions, family: str, tables: Tables, required: Mapping[str, str],

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
@@ -25,6 +26,7 @@ def test_option_layout_has_all_versions_and_defaults_to_detection() -> None:
     for role in ("kube_nat", "prerequisites"):
         specs = _yaml(f"roles/{role}/meta/argument_specs.yml")["argument_specs"]
         options.append(specs["main"]["options"][f"{role}_layout"])
-    for option in options:
-        assert (option["choices"], option["default"]) == (names, "auto")
+    assert [option["default"] for option in options] == ["auto"] * 3
+    assert list(map(layout_of, names)) == names
+    assert f"from V({names[1]}) to V({names[-1]})" in options[0]["description"][0]
     assert _yaml("plugins/filter/route_localnet.yml")["DOCUMENTATION"]["options"]["_input"]["choices"] == names
