@@ -62,7 +62,8 @@ def test_a_recording_is_ok(tmp_path, name, version):
     assert alarms(saved.audit()) == {}
 
 
-@pytest.mark.parametrize("name", ["s08-load-balancer-ranges", pytest.param("options", marks=pytest.mark.slow)])
+@pytest.mark.slow
+@pytest.mark.parametrize("name", ["s08-load-balancer-ranges", "options"])
 @pytest.mark.parametrize(("suffix", "pattern"), [("ipvsadm-save", "^-a "), ("ipset-save", "^add "),
                                                  ("ip-addr", "kube-ipvs0"), ("iptables-save", "^-A ")])
 def test_each_missing_line_is_named(tmp_path, name, suffix, pattern):

@@ -35,6 +35,7 @@ def stored_files(fleet: Fleet) -> set[str]:
     return {re.sub(r"[0-9a-f]{64}", "HASH", "/".join(path.parts[1:])) for path in files}
 
 
+@pytest.mark.slow
 def test_plan_shows_changes_and_writes_only_the_cluster_file(fleet: Fleet) -> None:
     fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))
     for one in fleet.nodes.values():

@@ -222,6 +222,7 @@ def steps_until(limit: int, action: Callable[[], object], monkeypatch: pytest.Mo
 
 @pytest.mark.parametrize("how", ["restore", "heal", "confirm again", "another run"])
 @pytest.mark.sampled(every=4)
+@pytest.mark.slow
 def test_a_confirmation_that_was_killed_before_any_step_is_finished(
         nft_agent: Agent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, how: str) -> None:
     from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import confirm as confirmation

@@ -298,7 +298,7 @@ def test_calico_nat_runs_only_enabled_modules(fleet: Fleet) -> None:
 
 
 def test_the_error_for_an_invalid_value_names_the_variable(fleet: Fleet) -> None:
-    fleet.role("kube_nat", kube_nat_layout="1.23").failed("kube_nat_layout", "1.23")
+    fleet.role("kube_nat", kube_nat_layout="1.23", kube_nat_services=[service()]).failed("kube_nat_layout", "1.23")
 
 
 @pytest.mark.slow

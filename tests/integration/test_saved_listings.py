@@ -80,3 +80,10 @@ def test_listings_of_ipset(nft_node):
     nft_node.exec("ipset", "restore", text='create a hash:net comment\nadd a 10.0.0.0/8 comment "Name: b"\n'
                   "add a 10.1.0.0/16 nomatch\ncreate b hash:ip netmask 24\ncreate c list:set\nadd c a\n")
     assert read_ipsets(nft_node.exec("ipset", "list"), []) == parse_save(nft_node.exec("ipset", "save"))
+
+
+def test_rules_of_iptables_as_nft_lists_them(nft_node, tmp_path):
+    nft_node.iptables("-A", "FORWARD", "-p", "tcp", "-m", "comment", "--comment", "web", "--dport", "80", "-j", "DROP")
+    (tmp_path / "n.nft").write_text(nft_node.exec("nft", "-a", "list", "ruleset"))
+    assert trace_packet({"saves": str(tmp_path / "n"), "destination": "10.0.0.1", "source": "10.0.0.2",
+                         "destination_port": 80})["summary"] == ["100 %: dropped"]

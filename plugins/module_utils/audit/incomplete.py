@@ -28,7 +28,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.programme
     ports_in_table,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import is_ipv6_server, split_key, split_port
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import merge_backends
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6
@@ -40,7 +40,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states imp
 
 
 def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[dict[str, Any], list[Finding]] | None:
-    """Return a result and further findings; None if nothing is missing. Raises ``NetfilterError``, ``ValueError``."""
+    """Return a result and further findings; None if nothing is missing. An error is a result, too."""
+    try:
+        return _audit(comparison, node)
+    except (NetfilterError, ValueError) as error:
+        return {"changed": False, "failed": True, "msg": str(error), "warnings": []}, []
+
+
+def _audit(comparison: Comparison, node: NodeState) -> tuple[dict[str, Any], list[Finding]] | None:
     if comparison.module is not KUBE_NAT_CHAINS:
         reason = _lacking_rules(node, comparison.module.tables)
         return ({"changed": False, "not_compared": reason, "warnings": []}, []) if reason else None

@@ -30,14 +30,13 @@ def read_ipsets(text: str, skipped: list[int]) -> dict[str, CurrentSet]:
     if lines and lines[0][1].startswith("Name: "):
         starts = [at for at, (_number, line) in enumerate(lines) if line.startswith("Name: ")]
         lines = [one for start, end in zip(starts, [*starts[1:], len(lines)]) for one in _of_list(lines[start:end])]
-    created = set()
+    # The lines can be sorted, which puts the members first.
+    created = {line.split(" ")[1] for _number, line in lines if line.startswith("create ")}
     for number, line in lines:
         if not _is_command(line) or not line.isprintable():
             raise InputError(f"not a line of ipset save or ipset list: {short_repr(line)}", number)
-        command, name, _rest = line.split(" ", 2)
-        if command == "create":
-            created.add(name)
-        elif name not in created:
+        name = line.split(" ")[1]
+        if name not in created:
             raise InputError(f"no line creates the set {one_line(name)}, so the output is cut off or filtered", number)
     return parse_save("\n".join(line for _number, line in lines))
 

@@ -86,6 +86,9 @@ def _statements(text: str) -> Iterator[tuple[int, str]]:
     for number, line in enumerate(map(str.strip, text.split("\n")), 1):
         if not line or line[0] == "#":
             continue
+        if "  " in line:
+            # In a rule of iptables, nft prints an empty word in place of the comment.
+            line = re.sub(r'("[^"]*")| (?= )', r"\1", line)
         parts.append(_REMARK.sub("", line) if " # " in line else line)
         if line[-1] != "," or "{" not in parts[0]:
             if parts[0].startswith("elements = ") and not parts[-1].endswith(" }"):
