@@ -31,7 +31,7 @@ def only_documents(data: bytes, skipped: list[int]) -> bytes:
         outputs[-1].append(text[position:found.start() + 1])
         position = found.end()
         if found["error"]:
-            raise InputError(f"kubectl has failed: {one_line(found['error'].decode(errors='replace'))}", line)
+            raise InputError(f"kubectl has failed: {one_line(str(found['error'], errors='replace'))}", line)
         if found["log"]:
             marker = found["log"].replace(b"START", b"END", 1)
             end = text.find(marker, position)

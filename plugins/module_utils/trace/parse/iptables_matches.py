@@ -165,11 +165,6 @@ def _statistic(options: Sequence[Option], _host: Host) -> Split:
     return at_random(1 - share if negated else share)
 
 
-#: Matches whose options can be evaluated one by one. The functions return None for an option that they do not know.
-SINGLE_OPTIONS: Mapping[str, Callable[[Option, Host], Split | None]] = {
-    "iprange": _address_range, "pkttype": _packet_type, "physdev": _bridge_port,
-}
-#: Matches whose options depend on each other.
 def _ipvs(options: Sequence[Option], _host: Host) -> Split:
     """Match packets that IPVS has translated, by their virtual server."""
     known: dict[str, Callable[[str], Split]] = {
@@ -190,6 +185,11 @@ def _ipvs(options: Sequence[Option], _host: Host) -> Split:
     return split
 
 
+#: Matches whose options can be evaluated one by one. The functions return None for an option that they do not know.
+SINGLE_OPTIONS: Mapping[str, Callable[[Option, Host], Split | None]] = {
+    "iprange": _address_range, "pkttype": _packet_type, "physdev": _bridge_port,
+}
+#: Matches whose options depend on each other.
 DEPENDENT_OPTIONS: Mapping[str, Callable[[Sequence[Option], Host], Split]] = {
     "addrtype": _address_type, "recent": _recent, "statistic": _statistic, "set": _set, "rpfilter": _reverse_path,
     "ipvs": _ipvs,
