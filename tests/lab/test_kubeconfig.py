@@ -50,7 +50,7 @@ def last_requests(servers):
 @pytest.mark.parametrize("user", [
     {"token": TOKEN}, {"tokenFile": "token"}, {"token": "old", "tokenFile": "token"},
     {"token": TOKEN, "as": "reader", "as-groups": ["a", "b"]},
-    {"exec": {"apiVersion": LOGIN["apiVersion"], "command": "./login"}}], ids=lambda user: "+".join(user))
+    {"exec": {"apiVersion": LOGIN["apiVersion"], "command": "./login"}}], ids="+".join)
 def test_several_files(servers, tmp_path, monkeypatch, user, current):
     trust = {"certificate-authority": "../ca"}
     pack_files(tmp_path, {"a/config": config("a", servers[0].host, user, current, **trust), "a/token": f"{TOKEN}\n",

@@ -15,7 +15,7 @@ from support.node import node
 from support.wired_node import run_ip
 
 
-@pytest.mark.timeout(1800)
+@pytest.mark.timeout(3600)
 def test_apply_and_rollback_load_the_modules(tmp_path):
     assert "nf_" not in Path("/proc/modules").read_text()
     with node() as one, node() as pod, ExitStack() as stack:

@@ -72,11 +72,11 @@ class _Loader(_SafeLoader):  # type: ignore[misc]
         for first, resolvers in _SafeLoader.yaml_implicit_resolvers.items()}
     _depth = 0
 
-    def descend_resolver(self, parent: Any, _index: Any) -> None:
+    def descend_resolver(self, current_node: Any, _index: Any) -> None:
         """Count the levels. The parser in C has no limit, and would overflow the stack."""
         self._depth += 1
         if self._depth > limits.NESTING:
-            raise _error(parent, f"more than {limits.NESTING} levels are nested")
+            raise _error(current_node, f"more than {limits.NESTING} levels are nested")
 
     def ascend_resolver(self) -> None:
         """Leave a level."""
