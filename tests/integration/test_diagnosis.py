@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments impor
 from ansible_collections.metal.nodenet.plugins.module_utils.node.packet_trace import trace_state
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from support.audits import alarms, audit_live
 from support.builders import endpoint, endpoint_slice, kubernetes_node, service
 from support.fleet import Fleet
 from support.kernel_trace import inside
@@ -117,6 +118,40 @@ def test_outages(site, fault, code, words, services):
     found = site.findings()[code]
     assert (found.severity, list(found.subject)) == ("broken", services)
     assert words in found.evidence
+
+
+def test_a_certain_cause_is_not_also_noted_as_uncertain(site):
+    site.run("ip link add cni0 up type bridge; ip addr add 10.244.0.1/24 dev cni0; sysctl net.ipv4.ip_forward=0")
+    site.apply([*objects(), service("near", clusterIP="10.96.0.9"),
+                endpoint_slice(endpoint("10.244.0.5", node="node-1"), name="near", service_name="near")])
+    assert list(site.findings()) == ["forwarding-off"]
+
+
+@pytest.mark.parametrize(("mode", "backend", "code"), [("iptables", "legacy", "old-backend"),
+                                                       ("nftables", "nft", "old-mode")])
+@pytest.mark.parametrize("site", ["iptables"], indirect=True)
+def test_old_service_rules_differ_if_they_lead_elsewhere(site, mode, backend, code):
+    site.run("iptables -t mangle -N KUBE-IPTABLES-HINT")
+    with node(backend, mode) as old:
+        assert not old.module(**{**site.options, "mode": mode, "backend": backend}).get("failed")
+        rules = old.save("ipv4") if mode == "iptables" else old.exec("nft", "list", "table", "ip", "kube-proxy")
+    load = ("iptables-legacy-restore", "-w") if mode == "iptables" else ("nft", "-f", "-")
+    site.options.update(mode="iptables", backend="auto")
+    site.node.exec(*load, text=rules)
+    assert {code: one.severity for code, one in site.findings().items()} == {code: "warning"}
+    site.node.exec(*load, text="delete table ip kube-proxy\n" * (mode == "nftables")
+                   + rules.replace(REMOTE, "10.245.0.77"))
+    assert {code: (one.severity, one.subject) for code, one in site.findings().items()} == {
+        "old-rules": ("drift", (FAR,))}
+
+
+@pytest.mark.parametrize("site", ["iptables"], indirect=True)
+def test_chains_of_the_kubelet_in_the_other_backend_do_not_stop_an_audit(site):
+    options = {name: site.options[name] for name in ("node_name", "layout", "detect_local")}
+    site.run("iptables-legacy -w -t mangle -N KUBE-IPTABLES-HINT; iptables-legacy -w -N KUBE-FIREWALL")
+    assert alarms(audit_live(site.node, site.items, **options)) == {}
+    site.run("iptables-legacy -w -P FORWARD DROP")
+    assert list(alarms(audit_live(site.node, site.items, **options))) == ["blocked"]
 
 
 @pytest.mark.parametrize(("change", "codes"), [

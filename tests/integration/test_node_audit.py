@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log imp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.window import Window
 from support.builders import service
 from support.fleet import cluster
+from support.node import node
 from support.programs import kube_proxy, process
 
 PROXY = "kube_nat_chains"
@@ -137,6 +138,25 @@ def test_felix_is_recognised_as_a_subcommand(nft_node, tmp_path, component):
         refused = "Stop it first" in nft_node.module(**task).get("msg", "")
         assert (mode, refused) == (("append", True) if component == "felix" else ("insert", False))
         assert "secret" not in str(ask(nft_node, request([])._replace(wanted=STATE)))
+
+
+def test_felix_and_kube_proxy_may_use_different_backends(nft_node, apply, tmp_path):
+    apply(nft_node, objects("10.244.1.5"))
+    with node("legacy") as other:
+        apply(other, objects("10.244.1.5"), module=calico_masq, backend="legacy")
+        nft_node.exec("ipset", "restore", text=other.exec("ipset", "save"))
+        for tool, family in (("iptables", "ipv4"), ("ip6tables", "ipv6")):
+            nft_node.exec(f"{tool}-legacy-restore", "-w", text=other.save(family))
+
+        def codes():
+            results = ask(nft_node, request(objects("10.244.1.5"), [PROXY, "calico_masq"]))["modules"]
+            return [one["code"] for result in results.values() for one in result["findings"]
+                    if one["code"] not in ("warning", "not-diagnosed")]
+
+        assert codes() == []
+        nft_node.iptables("-N", "cali-old")
+        nft_node.exec("iptables-legacy", "-w", "-t", "mangle", "-N", "KUBE-IPTABLES-HINT")
+        assert codes() == ["old-backend"]
 
 
 # --- a cluster that changes ---

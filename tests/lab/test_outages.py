@@ -18,11 +18,11 @@ def test_causes_are_named_on_a_busy_cluster(lab):
     try:
         assert [lab.probe(pod, "10.96.0.82", 80) for pod in ("pod1", "pod2", "pod3")] == [None] * 3
         with lab.churn(20, 30):
-            lab.playbook("verify").failed("Broken: node[2-3]. Drift on: no node")
+            lab.playbook("verify").failed("Broken: node[2-3]. Drift on: node1")
     finally:
         lab.exec("node1", "nft", "delete", "table", "ip", "kube-proxy")
         lab.exec("node2", "sysctl", "net.bridge.bridge-nf-call-iptables=1")
         lab.exec("node3", "iptables", "-w", "-P", "FORWARD", "ACCEPT")
     findings = json.loads((lab.home / ".nodenet/verify.json").read_text())["findings"]
     assert {one["code"]: one["nodes"] for one in findings if "default/web2:main" in one["subject"]} == {
-        "competing-nat": ["node1"], "bridge-netfilter-off": ["node2"], "blocked": ["node3"]}
+        "old-rules": ["node1"], "bridge-netfilter-off": ["node2"], "blocked": ["node3"]}

@@ -32,10 +32,10 @@ def audit_saved(items, path):
     return audit_node(audit_request(items, saves=str(path)))["modules"]["kube_nat_chains"]
 
 
-def audit_live(one, items):
+def audit_live(one, items, **options):
     """Return the result for a node."""
-    return unpack(one.run_module(node_audit, {"request": pack(audit_request(items))})["response"])["modules"][
-        "kube_nat_chains"]
+    response = one.run_module(node_audit, {"request": pack(audit_request(items, **options))})["response"]
+    return unpack(response)["modules"]["kube_nat_chains"]
 
 
 def alarms(result):

@@ -9,6 +9,12 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import (
+    FELIX_CHAINS,
+    PROXY_CHAINS,
+    audit_context,
+    old_felix_chains,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosis import diagnose
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
@@ -36,7 +42,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.detection import detect_options, result_of_run
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 
 #: Returns the desired rules for the detected options.
 Build = Callable[[Detection, RunContext], Dataplane]
@@ -88,12 +93,16 @@ class Comparison(NamedTuple):
         """Return whether services work on the node, if ``result`` is one of a comparison with kube-proxy's rules."""
         if not self._has_services or result.get("failed") or result.get("not_compared"):
             return []
-        context = RunContext(RunOptions.from_params(self.params, check_mode=True), self.module.tables, node)
+        context = self._context(node)
         try:
             found = read[0] if read else self._detect(context)
             return diagnose(found, read[1] if read else cluster_for(found.params, found.objects, []), context, changing)
         except (NetfilterError, ValueError) as error:
             return [finding("not-diagnosed", "", str(error))]
+
+    def _context(self, node: NodeState) -> RunContext:
+        return audit_context(self.params, self.module.tables, node,
+                             PROXY_CHAINS if self.module is KUBE_NAT_CHAINS else FELIX_CHAINS)
 
     def _earlier_runs(self, node: NodeState) -> EarlierRuns:
         inherited, explicit = node.facts.get(earlier_runs_fact(self.module.name), ({}, ()))
@@ -113,7 +122,9 @@ class Comparison(NamedTuple):
         return self.module.build(found.params, found.objects, context)
 
     def _compare(self, node: NodeState, build: Build, ipvs: ReadIpvs, warnings: list[str]) -> dict[str, Any]:
-        context = RunContext(RunOptions.from_params(self.params, check_mode=True), self.module.tables, node)
+        context = self._context(node)
+        if self.module is not KUBE_NAT_CHAINS:
+            warnings += old_felix_chains(context)
         if self.by_default and not self._earlier_runs(node).params and not _expects_calico(context):
             warnings.append(Notice("calico-not-found", "the cluster has Calico, but this node has neither Felix nor "
                                    "its rules, so they are not compared. Set node_calico_nat: true to manage them, or "
@@ -148,7 +159,7 @@ def _expects_calico(context: RunContext) -> bool:
     """Return False for a node whose rules only the collection manages, without those of Calico."""
     node, options = context.node, context.options
     return bool(options.saves or other_agents(node) or (node.programs(PROXY_PROGRAMS) and not options.takeover)
-                or any(one.dump.has_chain(("cali-",)) for one in context.rules_to_remove()))
+                or any(one.dump.has_chain(FELIX_CHAINS) for one in context.rules_to_remove()))
 
 
 def _replaced_proxy(context: RunContext) -> str:

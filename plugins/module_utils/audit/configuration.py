@@ -1,30 +1,16 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds rules of kube-proxy's other modes, and options and services that contradict the cluster."""
+"""Finds options of kube-proxy and services that contradict the cluster."""
 
 from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs_view import IpvsView
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE, is_of_service
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, intersect, subtract
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
-
-
-def old_mode_findings(view: NodeView) -> Iterator[Finding]:
-    """Yield a finding for service rules of another mode. Packets still meet them, and nothing updates them."""
-    models = view.rules.models
-    if view.is_nftables or isinstance(view, IpvsView):
-        for name, table in view.rules.iptables.items():
-            if any(chain.startswith("KUBE-SVC-") for chain in table.chains):
-                yield finding("old-mode", "", f"service rules of iptables mode are left over in table {name}")
-    if not view.is_nftables and TABLE in models and models[TABLE].base_chains and any(
-            map(is_of_service, models[TABLE].chains)):
-        yield finding("old-mode", "", f"service rules of nftables mode are left over in table {TABLE}")
 
 
 def option_findings(view: NodeView) -> Iterator[Finding]:

@@ -77,11 +77,13 @@ def delivery_findings(view: NodeView) -> Iterator[Finding]:
 
 
 def _findings(problems: _Problems) -> Iterator[Finding]:
-    """Yield the findings. A cause that certainly breaks some connections is not also mentioned as perhaps intended."""
+    """Yield the findings. A cause that certainly breaks some connections is not also mentioned in a note."""
     certain = {one.text: one for one in problems if CODES[one.code][0] == BROKEN}
     for problem in [one for one in problems if certain.get(one.text, one) != one]:
         problems[certain[problem.text]][1].update(problems.pop(problem)[1])
-    for (code, text), (clients, services) in problems.items():
+    for problem in [one for one in problems if one.if_certain in certain]:
+        del problems[problem]
+    for (code, text, _if_certain), (clients, services) in problems.items():
         who = f"from {' and '.join(sorted(clients))}, " if code == "restricted" else ""
         yield finding(code, "", who + text, sorted(services))
 

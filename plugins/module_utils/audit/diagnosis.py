@@ -10,12 +10,12 @@ from collections.abc import Collection, Iterator
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.all_rules import read_all_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.configuration import (
     endpoint_findings,
-    old_mode_findings,
     option_findings,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.delivery import delivery_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding, merge_subjects
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.flows import capacity_findings, flow_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.intent import OLD_RULES
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs_view import IpvsView
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.routes import route_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.view import NodeView, pool_networks
@@ -30,6 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 
 
 def diagnose(found: Detection, cluster: Cluster, context: RunContext, changing: Collection[str]) -> list[Finding]:
@@ -51,8 +52,9 @@ def diagnose(found: Detection, cluster: Cluster, context: RunContext, changing: 
         try:
             rules, notes = read_all_rules(node, family, addresses)
             findings += [finding("not-diagnosed", "", text) for text in notes]
-            view = (IpvsView if mode == IPVS else NodeView)(rules, cluster, options, mode == NFTABLES, pools)
-            findings += _of_family(view, node, changing) if view.has_own_rules else ()
+            view = (IpvsView if mode == IPVS else NodeView)(rules, cluster, options, mode == NFTABLES, pools,
+                                                            () if mode == NFTABLES else _other_backend(context, rules))
+            findings += _with_old_tables(view, list(_of_family(view, node, changing))) if view.has_own_rules else ()
         except NetfilterError as error:
             findings.append(finding("not-diagnosed", "", f"{family}: {error}"))
     return list(merge_subjects(findings).values())
@@ -67,9 +69,24 @@ def sysctl_findings(node: NodeState) -> Iterator[Finding]:
         yield finding("warning", "", "net.ipv4.ip_forward is 0, so the node probably forwards no packets of pods")
 
 
+def _other_backend(context: RunContext, rules: RuleSet) -> list[str]:
+    """Return the names of the tables in the iptables backend that is not compared."""
+    if not context.allow_both:
+        return []
+    others = [table for backend, dump in context.node.dumps(rules.family).items() if backend != context.options.backend
+              for table in dump.tables.values()]
+    return [name for name, table in rules.iptables.items() if any(table is one for one in others)]
+
+
+def _with_old_tables(view: NodeView, findings: list[Finding]) -> list[Finding]:
+    """Add a warning for each table with old service rules, unless these are known to lead to other endpoints."""
+    if any(one.code == OLD_RULES for one in findings):
+        return findings
+    return [*(finding(code, "", text) for code, text in view.old_tables.values()), *findings]
+
+
 def _of_family(view: NodeView, node: NodeState, changing: Collection[str]) -> Iterator[Finding]:
     routing = view.rules.routing
-    yield from old_mode_findings(view)
     yield from endpoint_findings(view, changing)
     if routing and not view.pod_routes:
         # Its CNI has not started, or the node is not meant to reach pods.

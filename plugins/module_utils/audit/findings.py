@@ -36,6 +36,7 @@ CODES = {
     "missing": (DRIFT, _REWRITE),
     "changed": (DRIFT, _REWRITE),
     "left-over": (DRIFT, _REWRITE),
+    "old-rules": (DRIFT, "Delete the old rules, or reboot the node"),
     "not-delivered": (DRIFT, _REWRITE),
     "not-masqueraded": (DRIFT, _REWRITE),
     "not-compared": (UNKNOWN, "Do what the message says, or leave the node out with nodenet_hosts"),
@@ -55,6 +56,7 @@ CODES = {
     "old-flows": (WARNING, _DELETE_FLOWS),
     "conntrack-full": (WARNING, "Raise conntrack.maxPerCore of kube-proxy, or find what opens so many connections"),
     "old-mode": (WARNING, "Delete the rules of the other mode, or reboot the node"),
+    "old-backend": (WARNING, "Delete these chains with the tools of that backend, or reboot the node"),
     "old-ipvs": (WARNING, "Run metal.nodenet.ipvs_cleanup"),
     "competing-nat": (WARNING, "Delete the nat rules that are out of date"),
     "pod-route": (WARNING, "Check the CNI on both nodes"),
@@ -71,7 +73,7 @@ CODES = {
     "not-diagnosed": (NOTE, "Provide what the message names, or test the services with connections"),
 }
 #: Several modules report these in the same words.
-_ALL_MODULES = ("calico-not-planned", "calico-not-found", "changes-unknown")
+_ALL_MODULES = ("calico-not-planned", "calico-not-found", "changes-unknown", "old-backend")
 #: A finding names at most this many subjects.
 _MAX_SUBJECTS = 200
 

@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosis import diagnose, sysctl_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
@@ -34,9 +35,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 
 
 def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[dict[str, Any], list[Finding]] | None:
@@ -121,7 +120,7 @@ def _diagnose(comparison: Comparison, node: NodeState, is_nftables: bool,
     for family, found in ports.items():
         params = {**comparison.params, "node_name": name, "families": [family], "allow_empty": True,
                   "mode": NFTABLES if is_nftables else IPTABLES}
-        context = RunContext(RunOptions.from_params(params, check_mode=True), (), node)
+        context = audit_context(params, (), node, PROXY_CHAINS)
         objects = [*others, *_as_objects(found, family)]
         detected = comparison.module.detect(params, context, EarlierRuns({}, frozenset()), objects)
         yield from diagnose(detected, cluster_for(detected.params, objects, []), context, ())

@@ -47,6 +47,7 @@ _POLICY_CHAIN = re.compile(r"cali-|KUBE-(?:POD-FW|NWPLCY|ROUTER)|WEAVE-NPC|CILIU
 _POLICY_TABLE = re.compile(r"calico|kube-router|network-?polic")
 #: Each pod needs it, so no firewall is meant to block it.
 _API_SERVER = ("default", "kubernetes")
+OLD_RULES = "old-rules"
 
 
 class Problem(NamedTuple):
@@ -54,6 +55,8 @@ class Problem(NamedTuple):
 
     code: str
     text: str
+    #: For a problem that depends on something unknown: the text that it would have if it were certain.
+    if_certain: str = ""
 
 
 def is_policy(table: str, chain: str) -> bool:
@@ -78,11 +81,15 @@ def judge(view: NodeView, delivery: Delivery, client: str, sent: Packets,
     questions = [text.subject if isinstance(text, Question) else f"`{text}`" for text, _value in branch.assumptions]
     if problem.code == "diverted" and any(isinstance(text, Question) for text, _value in branch.assumptions):
         for step in (one for one in branch.all_steps() if one.effect == DNAT):
+            if step.table in view.old_tables:
+                return Problem(OLD_RULES, f"{view.old_tables[step.table][1]}. They lead to other endpoints, and the "
+                                          "kernel does not tell whether they come first")
             return Problem("competing-nat", f"table {one_line(step.table)} translates services otherwise (DNAT), with "
                            "the priority of kube-proxy's rules. The kernel does not tell which come first")
     if CODES[problem.code][0] != BROKEN or not (questions or view.rules.routing):
         return None
-    return Problem("uncertain", f"depending on {' and '.join(questions[:2]) or 'port and interface'}, {problem.text}")
+    return Problem("uncertain", f"depending on {' and '.join(questions[:2]) or 'port and interface'}, {problem.text}",
+                   problem.text)
 
 
 def failure_of(exchange: Exchange, may_be_intended: bool = False) -> Problem:

@@ -90,7 +90,7 @@ def compare_ipvs(params: dict[str, Any], cluster: Cluster, context: RunContext, 
         for versions in (list(map(render, one)) for one in states):
             required.update(set.intersection(*(set(one.items()) for one in versions)))
             allowed.update(pair for one in versions for pair in one.items())
-        tables = node.rules(family, context.options.backend, (), allow_both=False)[0].dump.tables
+        tables = node.rules(family, context.options.backend, (), context.allow_both)[0].dump.tables
         # kube-proxy skips a family that it cannot serve.
         if required or family == IPV4 or "KUBE-IPVS-FILTER" in tables.get("filter", Table({}, {})).chains:
             found += _line_differences(node, family, tables, required, allowed, params["exclude_cidrs"], warnings)

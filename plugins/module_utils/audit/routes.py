@@ -78,7 +78,7 @@ def _pod_routes(view: NodeView, routing: Routing) -> Iterator[Finding]:
             services[found] = set()
         elif found and view.is_programmed(one.values[2]):
             services.setdefault(found, set()).add(one.port.name)
-    yield from (finding(code, "", text, sorted(names)) for (code, text), names in services.items())
+    yield from (finding(one.code, "", one.text, sorted(names)) for one, names in services.items())
 
 
 def _is_neighbour(view: NodeView, node: Node, route: Route) -> bool:

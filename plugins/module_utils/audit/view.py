@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES, owns
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE, is_of_service
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
@@ -72,8 +72,8 @@ class NodeView:
     """A node and its cluster in one address family."""
 
     def __init__(self, rules: RuleSet, cluster: Cluster, options: ProxyOptions, is_nftables: bool,
-                 pools: Iterable[str]) -> None:
-        """``pools``: networks of pods besides those in the Nodes."""
+                 pools: Iterable[str], other_backend: Collection[str] = ()) -> None:
+        """``pools``: networks of pods besides those in the Nodes. ``other_backend``: tables that are not compared."""
         self.rules, self.cluster, self.options, self.is_nftables = rules, cluster, options, is_nftables
         self.family = rules.family
         self.services = service_ports(cluster, options, self.family)
@@ -85,7 +85,9 @@ class NodeView:
         self._hosts = union([self.node_addresses, rules.local])
         #: The names of kube-proxy's iptables tables in ``rules``, by their kind.
         self._own_tables = {} if is_nftables else {
-            name.partition(" ")[0]: name for name, table in rules.iptables.items() if "KUBE-SERVICES" in table.chains}
+            name.partition(" ")[0]: name for name, table in rules.iptables.items()
+            if "KUBE-SERVICES" in table.chains and name not in other_backend}
+        self._other_backend = other_backend
         self._owns = {name: owns(kind, False, False) for kind, name in self._own_tables.items() if kind in TABLES}
 
     def addresses(self, texts: Iterable[str]) -> Ranges:
@@ -104,6 +106,21 @@ class NodeView:
     def is_own(self, table: str, chain: str) -> bool:
         """Return whether the audit compares a chain with kube-proxy's desired state."""
         return table == TABLE if self.is_nftables else table in self._owns and self._owns[table](chain)
+
+    @cached_property
+    def old_tables(self) -> dict[str, tuple[str, str]]:
+        """Code and text of a finding for each table with service rules of another mode or backend."""
+        found = {}
+        for name, table in self.rules.iptables.items():
+            chain = next((one for one in table.chains if one.startswith("KUBE-SVC-")), None)
+            if chain and not self.is_own(name, chain):
+                code, what = (("old-backend", "the other iptables backend") if name in self._other_backend
+                              else ("old-mode", "iptables mode"))
+                found[name] = code, f"service rules of {what} are left over in table {name}"
+        model = None if self.is_nftables else self.rules.models.get(TABLE)
+        if model and model.base_chains and any(map(is_of_service, model.chains)):
+            found[TABLE] = "old-mode", f"service rules of nftables mode are left over in table {TABLE}"
+        return found
 
     def is_programmed(self, address: int) -> bool:
         """Return whether the service rules on the node lead to an address. Otherwise, its pod may be gone."""

@@ -30,8 +30,13 @@ _PROXY_CHAIN = ("nat", "KUBE-SERVICES")
 class RunContext:
     """One run of one module. Methods raise ``NetfilterError`` if the node cannot be read."""
 
-    def __init__(self, options: RunOptions, tables: Sequence[str], node: NodeState | None = None) -> None:
-        """``tables``: the iptables tables of the module. ``node``: by default, the state that the options name."""
+    def __init__(self, options: RunOptions, tables: Sequence[str], node: NodeState | None = None,
+                 allow_both: bool = False) -> None:
+        """``tables``: the iptables tables of the module. ``node``: by default, the state that the options name.
+
+        ``allow_both``: the backend that the options do not name may have chains of Kubernetes or Calico, too.
+        """
+        self.allow_both = allow_both or options.state != "present"
         self.options, self.tables = options, tables
         self.node = node or _node_state(options)
         self.timer = PhaseTimer()
@@ -57,7 +62,7 @@ class RunContext:
         """Return the iptables rules of each family, in the backend that the run uses."""
         if self._rules is None:
             self._rules = [one for tools in self.tools() for one in self.node.rules(
-                tools.family, self.options.backend, self.tables, allow_both=self.options.state != "present")]
+                tools.family, self.options.backend, self.tables, self.allow_both)]
         return self._rules
 
     def rules_to_remove(self) -> list[CurrentRules]:

@@ -4,7 +4,7 @@
 """Detect the iptables backend of an address family, ``nft`` or ``legacy``, and read its rules.
 
 Rules in both backends are active at the same time, with surprising results. So if one backend already has chains of
-kube-proxy, the kubelet or Felix, only that one is used. A node with such chains in both backends is rejected.
+kube-proxy, the kubelet or Felix, only that one is used. Only an audit accepts such chains in both backends.
 """
 
 from __future__ import annotations
@@ -109,6 +109,11 @@ def backends_to_read(tools: IptablesTools, backend: str) -> list[str]:
             if name in (tools.default, backend) or _may_have_rules(tools.family, name)]
 
 
+def backends_in_use(dumps: Mapping[str, Dump]) -> list[str]:
+    """Return the backends that have chains of Kubernetes or Calico."""
+    return [name for name, dump in dumps.items() if dump.has_chain(_CHAIN_PREFIXES)]
+
+
 def select_rules(tools: IptablesTools, dumps: Mapping[str, Dump], backend: str,
                  allow_both: bool = False) -> list[CurrentRules]:
     """Detect the backend of an address family, and return its rules.
@@ -121,7 +126,7 @@ def select_rules(tools: IptablesTools, dumps: Mapping[str, Dump], backend: str,
     Raises ``BackendError`` if both backends have such chains, or only the one that was not requested.
     """
     family, by_backend, default = tools
-    in_use = [name for name, dump in dumps.items() if dump.has_chain(_CHAIN_PREFIXES)]
+    in_use = backends_in_use(dumps)
     if len(in_use) > 1:
         if allow_both and backend == AUTO:
             return [CurrentRules(by_backend[name], dumps[name], f"{family} ({name})") for name in in_use]
