@@ -11,7 +11,10 @@ import tarfile
 
 import pytest
 import yaml
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
 from support.ansible_cli import run_ansible
+from support.audits import audit_saved
 from support.builders import endpoint, endpoint_slice, kubernetes_node, service
 from support.fleet import Fleet
 from support.playbooks import PlaybookRun, run_playbook, write_inventory
@@ -98,6 +101,14 @@ def test_the_audit_says_what_a_bundle_lacks(bundle, tmp_path, tool, packing, tex
     run = offline(tmp_path, bundle(tool, packing)).ok()
     assert text in run.flat, run.text
     assert not (tmp_path / ".nodenet/snapshots").exists()
+
+
+def test_redacted_addresses_are_named_as_the_cause(bundle, nft_node, tmp_path):
+    hidden = {"cluster-resources/services/default.json": listed(service(clusterIP="***HIDDEN***"))}
+    with pytest.raises(ClusterFileError, match=r"services/default.json .*--redact=false"):
+        load_cluster([str(tmp_path / bundle("troubleshoot", "", **hidden))])
+    (tmp_path / "node1.iptables-save").write_text(nft_node.save("ipv4").replace("10.244.1.5", "***HIDDEN***"))
+    assert "--redact=false" in audit_saved(ITEMS, tmp_path / "node1")["msg"]
 
 
 @pytest.mark.slow

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import zlib
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -18,6 +19,9 @@ NO_MEMORY = "does not fit into the memory of this process"
 _OTHER_MAGIC = {b"\xfd7zXZ\0": "xz", b"BZh9": "bzip2", b"\x28\xb5\x2f\xfd": "zstd", b"PK\x03\x04": "zip"}
 #: Bytes that are decompressed in one step. They can expand by a factor of 1,000.
 _STEP = 1 << 14
+_HIDDEN = "***HIDDEN***"
+_hidden_address = re.compile(r'(?:"(?:clusterIP|address)": *"|(?:-[sdrtu]|--to-destination|addr|inet|dnat to) )'
+                             + re.escape(_HIDDEN)).search
 
 
 class InputError(ValueError):
@@ -76,6 +80,14 @@ def to_utf8(data: bytes) -> bytes:
 def read_text(path: str) -> str:
     """Return the text in a file. Bytes that are not UTF-8 are kept. Raises :class:`InputError`."""
     return to_utf8(read_bytes(path)).decode("utf-8", "surrogateescape")
+
+
+def check_not_redacted(text: str) -> None:
+    """Raise :class:`InputError` if troubleshoot.sh has removed addresses from objects or rules."""
+    found = _hidden_address(text) if _HIDDEN in text else None
+    if found:
+        raise InputError(f"addresses are replaced by {_HIDDEN}. Make the support bundle again with --redact=false",
+                         text.count("\n", 0, found.start()) + 1)
 
 
 def _gunzip(data: bytes) -> bytes:

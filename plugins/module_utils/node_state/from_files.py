@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.files.content import
     NO_MEMORY,
     InputError,
     InputFile,
+    check_not_redacted,
     read_text,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import is_terminal_line, skipped_note
@@ -125,6 +126,7 @@ class SavedState(NodeState):
         skipped: list[int] = []
         try:
             text = read_text(file.path)
+            check_not_redacted(text)
             content = parse(text, skipped)
             lines = [] if content else text.split("\n")
             for number in skipped if lines else ():

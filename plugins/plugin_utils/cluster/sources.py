@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
     read_file,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
+from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError, check_not_redacted
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import (
     Member,
@@ -150,6 +151,10 @@ def _load_member(member: Member, warnings: list[str]) -> list[Any] | None:
     if not resource and (not any(_meant_kind(one.decode()) for one in set(_kinds_in(data)))
                          or (is_text and not _begins_like_objects(data))):
         return None
+    try:
+        check_not_redacted(data.decode(errors="replace") if resource else "")
+    except InputError as error:
+        raise ClusterFileError(f"cluster: {title} {error}") from None
     documents = parse_documents(title, data)
     if resource:
         documents = [{"apiVersion": "v1", "kind": f"{resource[1].title()}List",
