@@ -156,6 +156,8 @@ def test_chains_of_the_kubelet_in_the_other_backend_do_not_stop_an_audit(site):
 
 @pytest.mark.parametrize(("change", "codes"), [
     ("true", []),
+    ("iptables -t mangle -A POSTROUTING -j TTL --ttl-set 64", []),
+    ("ip route add 10.245.0.0/16 via 192.0.2.99 table 52; ip rule add lookup 52", []),
     (firewall("prerouting priority -150", "ct state new tcp dport 30000-32767 drop"), ["restricted"]),
     (f"iptables -N cali-tw-a; iptables -A cali-tw-a -j DROP; iptables -I FORWARD -d {LOCAL} -p udp -j cali-tw-a",
      ["network-policy"]),
@@ -171,6 +173,9 @@ def test_what_may_be_intended_is_only_noted(site, change, codes):
 
 @pytest.mark.parametrize(("change", "code"), [
     ("ip route del 10.245.0.0/16; ip route add 10.245.9.0/24 via 192.0.2.99", "pod-route"),
+    ("ip route add default via 192.0.2.1 table 52; ip rule add to 10.245.0.0/16 lookup 52", "routing-rule"),
+    ("iptables -t mangle -A POSTROUTING -o eth0 -j TTL --ttl-set 1", "uncertain"),
+    (firewall("postrouting priority 0", "oifname eth0 ip ttl set 1"), "uncertain"),
     (firewall("forward priority 9", "meta mark set 0"), "unmasqueraded"),
     ("ip link add eth1 up type veth; ip addr add 198.51.100.1/30 dev eth1; ip route add 192.0.2.50 dev eth1;"
      "sysctl net.ipv4.conf.eth0.rp_filter=1 net.ipv4.conf.all.rp_filter=0", "asymmetric-route"),

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import REVERSE_PATH
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.causes import FIXES
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.causes import FIXES, ROUTING_RULE_FIX
 
 ERROR, DRIFT, UNKNOWN, INFO, WARNING = "error", "drift", "unknown", "info", "warning"
 OK, NOT_COMPARED, DIFFERS, FAILED = "ok", "not compared", "differs", "failed"
@@ -60,6 +60,7 @@ CODES = {
     "old-ipvs": (WARNING, "Run metal.nodenet.ipvs_cleanup"),
     "competing-nat": (WARNING, "Delete the nat rules that are out of date"),
     "pod-route": (WARNING, "Check the CNI on both nodes"),
+    "routing-rule": (WARNING, ROUTING_RULE_FIX),
     "asymmetric-route": (WARNING, FIXES[REVERSE_PATH]),
     "wrong-cluster-cidr": (WARNING, "Set clusterCIDR of kube-proxy to the network of the pods"),
     "no-node-port-address": (WARNING, "Set nodePortAddresses of kube-proxy to the network of the nodes"),

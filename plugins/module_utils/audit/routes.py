@@ -70,6 +70,8 @@ def _pod_routes(view: NodeView, routing: Routing) -> Iterator[Finding]:
             problem = Problem("pod-route", f"the route `{route.network} via {route.gateway}` does not lead to {node}")
         else:
             continue
+        if overridden := routing.overriding_rule(single(addresses[0])):
+            problem = Problem("routing-rule", overridden)
         problems.update(dict.fromkeys(addresses, problem))
     services: dict[Problem, set[str]] = {}
     for one in view.deliveries if problems else ():

@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state imp
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, SNAT
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.causes import ROUTING_RULE_FIX
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import (
     FAILS,
     UNKNOWN,
@@ -44,6 +45,8 @@ def unusual_route(question: Question, node: str, state: NodeState, pod: str, own
         text = f"the route {route.network} via {route.gateway} does not lead to {owner}, which has {pod}"
     else:
         return None
+    if overridden := routing.overriding_rule(network_ranges(pod)):
+        return Problem(UNKNOWN, node, overridden, ROUTING_RULE_FIX)
     return Problem(UNKNOWN, node, text, "Check the network plugin on this node, which should set the route")
 
 

@@ -143,6 +143,16 @@ class Routing:
         none = single(0)
         return self.look_up(Branch(Packets(none, address, none, none, none, none, NO_INTERFACE)))[-1].route or NO_ROUTE
 
+    def overriding_rule(self, address: Ranges) -> str:
+        """Return a text if a routing rule keeps the main table's own route to an address from being used."""
+        route, none = self.route_to(address), single(0)
+        [usual] = self._table(MAIN_TABLE, 0).look_up(Branch(Packets(none, address, none, none, none, none)))
+        if route.table == MAIN_TABLE or not usual.route or usual.route.type != UNICAST:
+            return ""
+        way = f"via {route.gateway}" if route.gateway else f"dev {', '.join(route.interfaces)}"
+        return (f"a routing rule (ip rule) selects the route `{route.network} {way} table {route.table}` for pods, "
+                "instead of their route in the main table")
+
     def networks(self, interface: str) -> list[str]:
         """Return the addresses of an interface with their prefix lengths, except link-local ones."""
         link = self.links.get(interface)

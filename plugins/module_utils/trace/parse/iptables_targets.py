@@ -37,8 +37,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 
 #: Targets that change neither the way of a packet nor anything that conditions depend on.
 WITHOUT_EFFECT = frozenset({
-    "", "AUDIT", "CHECKSUM", "CLASSIFY", "CONNSECMARK", "DSCP", "ECN", "HL", "IDLETIMER", "LED", "LOG",
-    "NFLOG", "RATEEST", "SECMARK", "TCPMSS", "TCPOPTSTRIP", "TEE", "TOS", "TRACE", "TTL", "ULOG"})
+    "", "AUDIT", "CHECKSUM", "CLASSIFY", "CONNSECMARK", "DSCP", "ECN", "IDLETIMER", "LED", "LOG",
+    "NFLOG", "RATEEST", "SECMARK", "TCPMSS", "TCPOPTSTRIP", "TEE", "TOS", "TRACE", "ULOG"})
 
 #: The value of each option of a target.
 _Options = Mapping[str, str]
@@ -86,6 +86,12 @@ def _track(options: _Options, _host: Host) -> Statement:
     return untrack if "--notrack" in options else partial(set_zone, zone=int(options.get("--zone", 0)))
 
 
+def _hop_limit(options: _Options, _host: Host) -> Statement:
+    """The next router discards a packet with a hop limit of 1, and a trace does not know whether there is one."""
+    value = options.get("--ttl-set", options.get("--hl-set"))
+    return ending_with(UNKNOWN if value in ("0", "1") else CONTINUE)
+
+
 def _destination(options: _Options, _host: Host) -> Statement:
     addresses, port = address_and_port(options["--to-destination"])
     return partial(translate_destination, destination=addresses, port=port)
@@ -101,7 +107,7 @@ def _source(options: _Options, host: Host) -> Statement:
 
 _TARGETS: Mapping[str, Callable[[_Options, Host], Statement]] = {
     "MARK": _mark, "CONNMARK": _connection_mark, "CT": _track, "NOTRACK": lambda _options, _host: untrack,
-    "DNAT": _destination, "SNAT": _source, "MASQUERADE": _source,
+    "DNAT": _destination, "SNAT": _source, "MASQUERADE": _source, "TTL": _hop_limit, "HL": _hop_limit,
     "REDIRECT": lambda options, host: partial(redirect, host=host, port=number_range(options.get("--to-ports", ""))),
     # It adds packets to an ipset, or reads a mark from it.
     "SET": lambda options, _host: ending_with(UNKNOWN if "--map-set" in options else CONTINUE),

@@ -84,6 +84,8 @@ _NEXT = re.compile("|".join([*_VERDICTS, *TRANSPORTS, _UNKNOWN_ACTIONS, "reject|
 #: What can be set without an effect on the way of a packet.
 _HARMLESS = re.compile(r"tcp option .*|meta (?:priority|secmark)|ip6? (?:dscp|ecn|flowlabel|ttl|hoplimit)"
                        r"|udp checksum|ct (?:helper|timeout|event|label|secmark|expectation)")
+#: The next router discards such packets, and a trace does not know whether there is one.
+_LAST_HOP = re.compile(r"ip6? (?:ttl|hoplimit) [01]")
 _NAT_FLAGS = r"(?:random|fully-random|persistent)(?:,\S+)?"
 
 
@@ -169,8 +171,9 @@ class RuleParser:
         if self._take("vmap"):
             return self._lookup(keys, self._take(_SET), _verdict)
         if self._take("set"):
-            self._take(rf"rt mtu|{_WORD}")
-            return self._requiring(keys, ending_with(CONTINUE if _HARMLESS.fullmatch(keys[0].text) else UNKNOWN))
+            value = self._take(rf"rt mtu|{_WORD}")
+            is_harmless = _HARMLESS.fullmatch(keys[0].text) and not _LAST_HOP.fullmatch(f"{keys[0].text} {value}")
+            return self._requiring(keys, ending_with(CONTINUE if is_harmless else UNKNOWN))
         operator = self._take(_OPERATOR)
         if values := self._take(_SET):
             return self._lookup(keys, values, None, operator == "!=")

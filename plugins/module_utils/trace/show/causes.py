@@ -31,6 +31,7 @@ FIXES = {
     BRIDGE: "Load the module br_netfilter and set the sysctl to 1, also for the next boot",
     LOST_REPLY: "Track the connection in both directions, in the same zone",
 }
+ROUTING_RULE_FIX = "Add an earlier routing rule that looks up the network of the pods in the main table"
 _PACKETS = ("requests", "replies", "later packets")
 
 
