@@ -176,6 +176,8 @@ def test_what_may_be_intended_is_only_noted(site, change, codes):
     ("ip route add default via 192.0.2.1 table 52; ip rule add to 10.245.0.0/16 lookup 52", "routing-rule"),
     ("iptables -t mangle -A POSTROUTING -o eth0 -j TTL --ttl-set 1", "uncertain"),
     (firewall("postrouting priority 0", "oifname eth0 ip ttl set 1"), "uncertain"),
+    ("ip link add docker0 up type bridge; ip addr add 10.245.0.1/24 dev docker0", "address-conflict"),
+    (f"ip addr add {REMOTE} dev lo", "address-conflict"),
     (firewall("forward priority 9", "meta mark set 0"), "unmasqueraded"),
     ("ip link add eth1 up type veth; ip addr add 198.51.100.1/30 dev eth1; ip route add 192.0.2.50 dev eth1;"
      "sysctl net.ipv4.conf.eth0.rp_filter=1 net.ipv4.conf.all.rp_filter=0", "asymmetric-route"),

@@ -61,6 +61,7 @@ CODES = {
     "competing-nat": (WARNING, "Delete the nat rules that are out of date"),
     "pod-route": (WARNING, "Check the CNI on both nodes"),
     "routing-rule": (WARNING, ROUTING_RULE_FIX),
+    "address-conflict": (WARNING, "Give the interface a network outside of that of the pods"),
     "asymmetric-route": (WARNING, FIXES[REVERSE_PATH]),
     "wrong-cluster-cidr": (WARNING, "Set clusterCIDR of kube-proxy to the network of the pods"),
     "no-node-port-address": (WARNING, "Set nodePortAddresses of kube-proxy to the network of the nodes"),

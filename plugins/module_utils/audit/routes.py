@@ -41,6 +41,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.causes im
 def route_findings(view: NodeView, routing: Routing) -> Iterator[Finding]:
     """Yield the findings of all checks."""
     yield from _pod_routes(view, routing)
+    yield from _own_addresses(view)
     yield from _tunnels(view, routing)
     yield from _neighbours(view, routing)
 
@@ -54,7 +55,8 @@ def _pod_routes(view: NodeView, routing: Routing) -> Iterator[Finding]:
         if node in nodes:
             blocks.setdefault((node, bisect_right(borders, address)), []).append(address)
     routes = [(node, routing.route_to(single(addresses[0])), addresses) for (node, _at), addresses in blocks.items()]
-    specific = any(one.gateway and one.type == UNICAST for one in view.pod_routes) or any(
+    has_gateways = any(one.gateway and one.type == UNICAST for one in view.pod_routes)
+    specific = has_gateways or any(
         node != own and one.type == UNICAST and not one.network.endswith("/0") for node, one, _addresses in routes)
     direct = any(one.gateway in nodes[node].addresses for node, one, _addresses in routes)
     problems: dict[int, Problem] = {}
@@ -66,6 +68,10 @@ def _pod_routes(view: NodeView, routing: Routing) -> Iterator[Finding]:
         elif route.network.endswith("/0"):
             problem = (Problem("pod-route", f"pods of {node} have only the default route, unlike those of other nodes")
                        if specific else Problem("default-route", "pods of other nodes have only the default route"))
+        elif node != own and has_gateways and _is_closed_bridge(routing, route) and contains(
+                view.assigned, addresses[0]):
+            problem = Problem("address-conflict", f"the network {route.network} of the bridge {route.interfaces[0]} "
+                                                  "hides the route to pods of other nodes")
         elif direct and route.gateway not in ("", *nodes[node].addresses) and _is_neighbour(view, nodes[node], route):
             problem = Problem("pod-route", f"the route `{route.network} via {route.gateway}` does not lead to {node}")
         else:
@@ -81,6 +87,24 @@ def _pod_routes(view: NodeView, routing: Routing) -> Iterator[Finding]:
         elif found and view.is_programmed(one.values[2]):
             services.setdefault(found, set()).add(one.port.name)
     yield from (finding(one.code, "", one.text, sorted(names)) for one, names in services.items())
+
+
+def _is_closed_bridge(routing: Routing, route: Route) -> bool:
+    """Return whether a route ends on a bridge that connects only containers, as those of Docker do."""
+    return not route.gateway and any(routing.is_bridge(name) and all(
+        link.kind == "veth" for link in routing.links.values() if link.master == name) for name in route.interfaces)
+
+
+def _own_addresses(view: NodeView) -> Iterator[Finding]:
+    """Find pods of other nodes whose address this node has, too."""
+    taken = subtract(intersect(view.rules.local, view.assigned), view.node_addresses)
+    services: dict[str, set[str]] = {}
+    for one in view.deliveries if taken else ():
+        if contains(taken, one.values[2]) and one.endpoint.node_name not in ("", view.options.node_name) and (
+                view.is_programmed(one.values[2])):
+            services.setdefault(f"the node has the address {one.endpoint.ip} of a pod on {one.endpoint.node_name}",
+                                set()).add(one.port.name)
+    yield from (finding("address-conflict", "", text, sorted(names)) for text, names in services.items())
 
 
 def _is_neighbour(view: NodeView, node: Node, route: Route) -> bool:
