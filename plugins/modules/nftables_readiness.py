@@ -113,6 +113,7 @@ detected:
 """
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ansible_collections.metal.nodenet.plugins.module_utils.node.nftables_readiness import (
     check_readiness,
     readiness_arguments,

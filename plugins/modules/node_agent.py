@@ -76,6 +76,7 @@ path:
 """
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ansible_collections.metal.nodenet.plugins.module_utils.node.node_agent import agent_arguments, run
 from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import exit_with
 

@@ -102,6 +102,7 @@ modules:
 import gc
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import (
     AuditRequest,
     audit_node,

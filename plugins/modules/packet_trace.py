@@ -156,6 +156,7 @@ notes:
 """
 
 from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ansible_collections.metal.nodenet.plugins.module_utils.node.packet_trace import trace_arguments, trace_packet
 from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import exit_with
 

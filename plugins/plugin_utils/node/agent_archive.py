@@ -19,6 +19,7 @@ _SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), os.pardir, os
 _PACKAGES = ("ansible_collections", "metal", "nodenet", "plugins")
 _MAIN = b"""import sys
 
+from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import
 from ansible_collections.metal.nodenet.plugins.module_utils.node.cli import main
 
 sys.exit(main())

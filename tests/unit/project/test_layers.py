@@ -26,7 +26,7 @@ _LAYERS: dict[str, tuple[tuple[str, ...], ...]] = {
         ("state_dir", "trace"),
         ("stored", "node_state"),
         ("netfilter",),
-        ("messages", "memo", "files"),
+        ("messages", "memo", "files", "_zip_import"),
     ),
     "cluster": (
         ("kinds", "watch"),
