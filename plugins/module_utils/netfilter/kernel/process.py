@@ -11,6 +11,7 @@ import os
 import shutil
 import signal
 import subprocess
+import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from typing import IO, NoReturn
 
@@ -64,7 +65,9 @@ def run_tool(argv: Sequence[str], text: str | None = None) -> subprocess.Complet
 
 def _memory_file(name: str, text: str = "") -> IO[bytes]:
     """Create a file in memory. For large inputs, it is faster than a pipe, which transfers only kilobytes at a time."""
-    file = os.fdopen(os.memfd_create(f"nodenet-{name}"), "w+b", buffering=0)
+    # Portable builds of Python, such as those of conda, lack this function.
+    file = (os.fdopen(os.memfd_create(f"nodenet-{name}"), "w+b", buffering=0) if hasattr(os, "memfd_create")
+            else tempfile.TemporaryFile(buffering=0))  # noqa: SIM115
     data = memoryview(text.encode("utf-8", "surrogateescape"))
     while data:
         data = data[file.write(data):]
