@@ -24,12 +24,16 @@ def test_apply_and_rollback_load_the_modules(tmp_path):
         run_ip(one, ["addr add 10.244.1.1/24 dev pod", "route add default via 10.244.1.5"])
         servers = Servers(stack)
         servers.listen(pod, "10.244.1.5", [8080])
+        # Each task takes about a minute in the emulator. Masquerading is enough to load the modules of ipset.
         fleet = Fleet(tmp_path, {"node1": one}, nodenet_cluster_file="cluster.json", node_name="node1",
-                      node_persistence=False, node_calico_nat=True, nodenet_commit_confirm_timeout=1500)
+                      node_persistence=False, node_calico_nat=True, calico_nat_floating_ip=False,
+                      calico_nat_service_loop_block=False, calico_nat_host_ips=False,
+                      nodenet_commit_confirm_timeout=1500)
         fleet.write("cluster.json", cluster(["10.244.1.5"]))
         [address] = [item["spec"]["clusterIP"] for item in fleet.read("cluster.json")["items"]
                      if item["kind"] == "Service"]
         fleet.playbook("apply").ok()
+        assert "cali40masq-ipam-pools" in one.exec("ipset", "save")
         assert servers.connect(one, "tcp", ("", 0), (address, 80), 20)
         fleet.playbook("rollback").ok()
         assert "-A " not in one.save("ipv4") + one.save("ipv6")
