@@ -30,6 +30,8 @@ export MOLECULE_GLOB := molecule/*/molecule.yml
 export PYTHONWARNINGS := ignore:DSA is deprecated
 # Without compiled files, each of the many Python processes compiles everything again.
 unexport PYTHONDONTWRITEBYTECODE
+# With it, Python reads a program from its input byte by byte.
+unexport PYTHONUNBUFFERED
 
 .DEFAULT_GOAL := help
 .PHONY: help demo test slow test-all lint molecule matrix versions lab vm live record mutations fuzz bench setup clean

@@ -111,8 +111,10 @@ class Connection(LocalConnection):
         """Run a command line, which can include become, in the namespace."""
         self._connect()
         shell = C.DEFAULT_EXECUTABLE or "/bin/sh"
+        # Controllers often set this variable. With it, Python reads a pipelined module with one system call per byte.
+        command = ["env", "-u", "PYTHONUNBUFFERED", *self._enter, shell, "-c", cmd]
         result: tuple[int, bytes, bytes] = super().exec_command(
-            shlex.join([*self._enter, shell, "-c", cmd]), in_data=in_data, sudoable=sudoable
+            shlex.join(command), in_data=in_data, sudoable=sudoable
         )
         return result
 

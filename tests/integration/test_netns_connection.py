@@ -71,6 +71,14 @@ def test_a_host_has_only_the_interfaces_of_its_namespace(host: str, own: str) ->
 
 
 @pytest.mark.usefixtures("namespaces")
+def test_modules_read_their_input_with_a_buffer() -> None:
+    done = run_ansible("ansible", "-i", f"{BLUE},", "all", "-c", "metal.nodenet.netns", "-m", "ansible.builtin.raw",
+                       "-a", "env", environment={"PYTHONUNBUFFERED": "1"})
+    assert "PATH=" in done.stdout
+    assert "PYTHONUNBUFFERED" not in done.stdout
+
+
+@pytest.mark.usefixtures("namespaces")
 def test_variables_set_the_name_of_the_namespace() -> None:
     assert "to-blue" in command("some-host", "ip link", ansible_netns_name=GREEN)
     assert "to-blue" in command("some-host", "ip link", ansible_host=GREEN)
