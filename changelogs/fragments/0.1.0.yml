@@ -30,6 +30,9 @@ minor_changes:
   - >-
     apply, rollback, remove - end with a table of what happened on each node, and need no iptables in nftables mode.
   - >-
+    verify - audits nodes that have chains in both iptables backends, instead of failing. A node differs if service
+    rules of another mode or backend lead to other endpoints.
+  - >-
     verify - writes ``verify.json``. The playbook ``merge_reports`` combines the slices of a job.
   - >-
     verify - with ``nodenet_saves``, a cluster without Services or EndpointSlices gives ``not compared`` instead of an
@@ -74,6 +77,8 @@ bugfixes:
     not want.
   - >-
     cluster directories - a file in UTF-16 was skipped, so a run removed the rules of its Services.
+  - >-
+    modules - work with builds of Python that lack ``os.memfd_create``, such as those of conda.
   - >-
     Calico modules - recognise Felix 3.33, and do not write beside it.
   - >-

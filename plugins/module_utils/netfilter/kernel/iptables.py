@@ -63,7 +63,7 @@ class Iptables:
         """True if the command reads many chains faster if they were created in descending order of their names.
 
         Up to version 1.8.7, the nft commands insert each chain into a sorted linked list, which they search from the
-        front. Later versions sort with quicksort.
+        front. Later versions sort with quicksort, which is slow for sorted names: they get the order of the services.
         """
         return self.backend == NFT and () < self.version < (1, 8, 8)
 

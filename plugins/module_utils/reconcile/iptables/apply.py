@@ -53,6 +53,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings im
 
 #: Maximum number of chains in one restore, by backend. The run time of ``iptables-nft-restore`` grows with chains x
 #: lines of its input. The legacy tool writes the whole table each time, so it gets everything in one restore.
+#: ``tests/bench/batches.py`` compares sizes: 500 is the fastest with iptables 1.8.7, 1.8.9 and 1.8.11.
 BATCH = {NFT: 500}
 
 #: Maximum number of changed chains that are verified one by one. The nft tool reads one chain from the kernel, the
