@@ -75,6 +75,7 @@ def _rows(one: Node, size: int, folder: Path) -> Iterator[str]:
 
     run_module(one, folder, objects)
     yield module_row("first load", first_load)
+    forget_results(folder)
     yield module_row("no change", run_module(one, folder, objects))
     yield module_row("no change, cached", median_run([run_module(one, folder, objects) for _round in range(rounds)]))
     run = run_module(one, folder, changed_endpoint, check=True)
@@ -93,6 +94,12 @@ def _rows(one: Node, size: int, folder: Path) -> Iterator[str]:
         if seconds:
             ratio = first_load["seconds"] / (save + seconds)
             yield tools_row(name, seconds, f"the module needs {ratio:.2f} x (save + this)")
+
+
+def forget_results(folder: Path) -> None:
+    """Delete the cached results, so that the next run compares all rules."""
+    for result in (folder / "state/cache").glob("result-*"):
+        result.unlink()
 
 
 def median_run(runs: list[dict[str, Any]]) -> dict[str, Any]:

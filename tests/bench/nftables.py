@@ -22,7 +22,7 @@ from typing import Any, NamedTuple
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
 from bench.clusters import cluster
-from bench.kernel import Objects, run_module, with_changed_endpoint
+from bench.kernel import Objects, forget_results, run_module, with_changed_endpoint
 from support.node import Node, node
 
 #: How often each run is repeated (odd). The median counts.
@@ -66,8 +66,7 @@ def _rows(one: Node, name: str, folder: Path, objects: Objects) -> Iterator[str]
         modules.setdefault("first load", []).append(run_module(one, folder, objects))
         listing = _nft(one, f"list table ip kube-proxy > {folder}/rules")
         listing += _nft(one, f"list table ip6 kube-proxy >> {folder}/rules")
-        for result in (folder / "state/cache").glob("result-*"):
-            result.unlink()
+        forget_results(folder)
         modules.setdefault("no change", []).append(run_module(one, folder, objects))
         tools.setdefault("no change", []).append(listing)
         modules.setdefault("no change, cached", []).append(run_module(one, folder, objects))
