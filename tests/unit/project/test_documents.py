@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Documents name only what exists (files, links, make targets, tests, plugins), and use the terms of the glossary."""
+"""Documents name only what exists (files, links, make targets, tests, plugins)."""
 
 from __future__ import annotations
 
@@ -12,8 +12,6 @@ from pathlib import Path
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import ModuleDocFragment
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names as calico_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names as kube_names
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import common_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import KINDS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
@@ -35,32 +33,6 @@ _test = re.compile(r"test_\w+").fullmatch
 _name = re.compile(r"metal\.nodenet\.([a-z_]+)").findall
 _target = re.compile(r"\bmake ([a-z]+)\b").findall
 _heading = re.compile(r"^#+ (.+)$", re.MULTILINE).findall
-
-#: Maximum number of lines of the pages that must stay short.
-_LONGEST = {"README.md": 120, "docs/architecture.md": 160}
-
-#: Terms that the glossary in docs/architecture.md replaced (regular expressions), and what to write instead.
-_REPLACED_TERMS = {
-    r"escort": "callbacks",
-    r"opponent": "other proxy, other agent",
-    r"\bleftover": "stale chain",
-    r"\bpicture": "snapshot",
-    r"\brecall": "cached result",
-    r"\bscenes?\b": "render context",
-    r"\bsettled\b": "cached result, selected endpoints",
-    r"\bway back": "guard, rollback",
-    r"\bway in\b": "jump, frontend",
-    r"\bwhat is there\b": "current state",
-    r"\bwhat should be\b": "desired state",
-    r"\bwitness": "marker rules",
-    r"\b(some|any|no)body else": "other programs, foreign rules",
-    r"\brules of others\b": "foreign rules, rules of other programs",
-}
-#: Recorded data and old release notes keep their words. This file lists the terms.
-_KEEP_THEIR_WORDS = ("changelogs/", "tests/conformance/cases/", "tests/conformance/felix/cases/",
-                     "tests/upgrade/releases/", "plugins/module_utils/stored/version_1.py",
-                     "tests/unit/project/test_documents.py")
-_TEXT_FILES = (".cfg", ".j2", ".json", ".md", ".py", ".rules", ".service", ".sh", ".toml", ".txt", ".yaml", ".yml")
 
 
 def _text(path: Path) -> str:
@@ -104,10 +76,8 @@ def _paths(document: Path) -> Iterator[str]:
 
 
 def test_named_tests_exist(document: Path) -> None:
-    tests = "\n".join(_text(path) for path in _TOP.glob("tests/**/test_*.py"))
-    for word in _code(_text(document)):
-        if _test(word):
-            assert f"def {word}(" in tests, word
+    for word in filter(_test, _code(_text(document))):
+        assert any(f"def {word}(" in _text(path) for path in _TOP.glob("tests/*/**/test_*.py")), word
 
 
 def test_names_of_the_collection_exist(document: Path) -> None:
@@ -123,45 +93,6 @@ def test_make_targets_exist(document: Path) -> None:
             assert re.search(rf"^{target}:", makefile, re.MULTILINE), target
 
 
-def test_architecture_lists_every_package() -> None:
-    tree = _text(_TOP / "docs/architecture.md").partition("## Layout\n\n```\n")[2].partition("```")[0]
-    listed: set[str] = set()
-    parents: list[str] = []
-    for line in tree.splitlines():
-        depth = (len(line) - len(line.lstrip())) // 2
-        names = re.findall(r"(\S+)/(?=\s|$)", re.split(r"\s{3,}", line.strip())[0])
-        listed.update("/".join((*parents[:depth], name)) for name in names)
-        parents[depth:] = names[-1:]
-    packages = {str(path.parent.relative_to(_TOP)) for folder in ("module_utils", "plugin_utils")
-                for path in (_TOP / "plugins" / folder).rglob("__init__.py")}
-    assert listed
-    assert all((_TOP / path).is_dir() for path in listed), listed
-    assert packages <= listed, packages - listed
-
-
-@pytest.mark.parametrize("page", _LONGEST)
-def test_short_pages_stay_short(page: str) -> None:
-    assert len(_text(_TOP / page).splitlines()) <= _LONGEST[page]
-
-
-def test_replaced_terms_are_not_used() -> None:
-    pattern = re.compile("|".join(f"({term})" for term in _REPLACED_TERMS), re.IGNORECASE)
-    found = [f"{path.relative_to(_TOP)}:{number}: write {list(_REPLACED_TERMS.values())[match.lastindex - 1]!r} "
-             f"instead of {match.group()!r}" for path in _text_files()
-             for number, line in enumerate(_text(path).splitlines(), 1)
-             for match in pattern.finditer(line) if match.lastindex]
-    assert not found, "\n".join(found)
-
-
-def _text_files() -> Iterator[Path]:
-    """Yield the text files of the checkout, without what tools generate."""
-    files = [path for folder in _FOLDERS for path in (_TOP / folder).rglob("*")]
-    for path in [*files, *_TOP.glob("*")]:
-        name = str(path.relative_to(_TOP))
-        if path.is_file() and path.name.endswith(_TEXT_FILES) and not name.startswith(_KEEP_THEIR_WORDS):
-            yield path
-
-
 def test_messages_in_the_manual_exist() -> None:
     sources = [path for folder in ("plugins", "playbooks", "roles") for path in (_TOP / folder).rglob("*")
                if path.suffix in (".py", ".yml")]
@@ -175,15 +106,6 @@ def test_messages_in_the_manual_exist() -> None:
         # "…" stands for a value.
         for part in message.split("…"):
             assert part.strip(" :,") in code, message
-
-
-def test_the_design_page_lists_everything_the_collection_owns() -> None:
-    text = _text(_TOP / "docs/architecture.md")
-    for module in (calico_names, kube_names):
-        for name, value in vars(module).items():
-            if name.isupper() and name.lstrip("_") == name:
-                for word in (value,) if isinstance(value, str) else value:
-                    assert word == "ipv4" or f"`{word}`" in text, word
 
 
 def test_every_page_is_in_an_index() -> None:

@@ -72,7 +72,7 @@ def test_versions_are_the_same_as_in_a_checkout(file: str) -> None:
 
 def test_the_readme_lists_the_requirements() -> None:
     readme = (_TOP / "README.md").read_text(encoding="utf-8")
-    requirements = readme.partition("## Audit your cluster")[2].partition("\n## ")[0]
+    requirements = next(line for line in readme.splitlines() if "pip install" in line)
     # PyYAML and urllib3 are dependencies of ansible-core and kubernetes
     for name in _imported() - {"pyyaml", "urllib3"}:
         assert name in requirements
