@@ -1,15 +1,15 @@
 ---
 # Applies the desired state to all nodes: first to one canary node, then to the others in batches. On each node, a guard
-# (rollback timer) starts before rules change. The node keeps the new rules only if it can be reached again and all
-# probes succeed. The run stops after the first batch with a failed node. It ends with a table of what happened on each
-# node.
+# (rollback timer) starts before rules change. The node keeps the new rules only if Ansible can connect to it again and
+# the probes in nodenet_probes succeed. By default there are no probes, and the changes are not compared with a plan.
+# The run stops after the first batch with a failed node. It ends with a table of what happened on each node.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.apply -e nodenet_plan=.nodenet/plan.json
 #
 # Variables: those of plan.yml, and
 #
 #   nodenet_plan                    path of a plan.json. If anything has changed since this plan, the run fails before
-#                                   it changes a node
+#                                   it changes a node. Without it, apply writes whatever the cluster requires
 #   nodenet_current_endpoints       read the endpoints again before each batch. They may differ from those of the plan,
 #                                   which must be made with this variable, too (default false)
 #   nodenet_planned_input           apply the cluster file of the plan, even if the cluster has changed since (default

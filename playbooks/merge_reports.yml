@@ -1,13 +1,14 @@
 ---
 # Merges the results of several runs of verify.yml, such as the slices of a job, into one table, verify.json and
-# verify.html. Fails if a node differs, could not be checked, or is in no result. It connects to no node.
+# verify.html. Fails if a node is broken, differs, could not be checked, or is in no result. It connects to no node.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.merge_reports -e @stats-1.json -e @stats-2.json
 #
 # It uses what verify.yml has published with set_stats, which a workflow of AWX passes as extra variables. Variables:
 #
 #   nodenet_reports  a list with paths of verify.json files to merge, too
-#   nodenet_fail_on, nodenet_ignore  as for verify.yml
+#   nodenet_fail_on  as for verify.yml
+#   nodenet_ignore   as for verify.yml
 #   nodenet_hosts    the hosts that must have a result (default all)
 #   nodenet_dir      directory for the report (default .nodenet, beside the inventory)
 - name: Merge the results of all slices

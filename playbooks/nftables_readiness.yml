@@ -4,7 +4,7 @@
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.nftables_readiness
 #
-# Variables: nodenet_hosts, those of plan.yml that tell the source of the cluster, node_name and node_state_dir.
+# Variables: nodenet_hosts, those of plan.yml that name the source of the cluster, node_name and node_state_dir.
 - name: Read the cluster
   hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
   gather_facts: false

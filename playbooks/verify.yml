@@ -6,16 +6,25 @@
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.verify
 #
-# Variables: those of plan.yml, and
+# An audit needs no variables if the inventory uses the plugin metal.nodenet.cluster. These ten cover most other cases:
 #
+#   nodenet_cluster_api    read the cluster from this API server. A dictionary with options such as kubeconfig and
+#                          context
+#   nodenet_cluster_file   read the cluster from this file or directory on the controller instead
+#   nodenet_hosts          the hosts to audit (default: all nodes of the inventory)
+#   nodenet_dir            directory on the controller for the reports (default .nodenet, beside the inventory)
+#   node_name              the name of a host in the cluster (default: its host name in lower case)
 #   nodenet_fail_on        the verdicts that fail the playbook (default [broken, differs, failed])
 #   nodenet_ignore         findings to leave out: codes, or dictionaries with code and subject. See docs/findings.md
 #   nodenet_recheck_delay  seconds that a node may need to apply a change of the cluster (default 10). Rules of a
 #                          service are right if they match a state that it had in this time. With 0, or with a file as
 #                          the source, nodes are compared with one state of the cluster
-#   node_calico_nat        whether to compare Calico's rules. By default, if the cluster has Calico
+#   node_calico_nat        whether to compare Calico's rules. By default, they are compared if the cluster has Calico
 #   nodenet_saves          an archive of collect.yml, a support bundle, or a directory with files such as
 #                          node-1.iptables-save. The nodes are not accessed then. See docs/files.md
+#
+# The options of kube-proxy and Felix are detected. To override one, set its variable of the role metal.nodenet.node,
+# such as kube_nat_masquerade_all. The variables of plan.yml that select and check objects apply here too.
 - name: Read the cluster
   hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
   gather_facts: false
