@@ -5,7 +5,8 @@
 
     cd tests && python -m upgrade.record COMMIT     writes upgrade/releases/COMMIT. Needs root
 
-The release applies two clusters, plans a third one, and applies that under a guard which stays armed.
+The release applies two clusters, plans a third one, and applies that under a guard which stays armed. On a second node,
+it applies the first cluster, follows the second one, and audits the third one. These files are in ``following``.
 """
 
 from __future__ import annotations
@@ -16,10 +17,16 @@ import re
 import subprocess
 import sys
 import tempfile
+import threading
+from contextlib import contextmanager
 from pathlib import Path
+from unittest.mock import patch
 
 from support.agent import Agent
+from support.builders import endpoint_slice
+from support.cluster_api import HOST, PATHS, PORT, ClusterApi, create_certificates, serve
 from support.fleet import TOP, Fleet, cluster
+from support.follower import follower
 from support.node import Node, node
 
 RELEASES = Path(__file__).parent / "releases"
@@ -28,6 +35,10 @@ FOLDER = "/FOLDER"
 VARIABLES = {"node_name": "node1", "node_calico_nat": True, "node_prerequisites": False, "node_persistence": False,
              "node_remember": True, "kube_nat_layout": "1.36", "kube_nat_masquerade_all": True,
              "calico_nat_masq_nat_port_range": "32768:65535", "nodenet_cluster_file": "cluster-3.json"}
+#: None of these is a default, so a reader that loses one is noticed.
+FOLLOW_VARIABLES = {"follow_min_sync_period": 0.2, "follow_sync_period": 0.5, "follow_max_service_loss_percent": 40,
+                    "follow_loss_confirmation_period": 90, "follow_conntrack_timeouts": {"udp": 45},
+                    "follow_healthz_bind_address": "127.0.0.1:20256", "follow_metrics_bind_address": "127.0.0.1:20249"}
 
 
 def objects(number):
@@ -91,6 +102,72 @@ def record(folder, run):
     return states
 
 
+@contextmanager
+def api_with_discovery(host, folder):
+    """Run an API server on a node. It also answers what only the controller asks for: discovery and ConfigMaps."""
+    create_certificates(folder)
+    api = ClusterApi()
+    server = serve(api, host.listen(HOST, PORT), folder)
+
+    class Handler(server.RequestHandlerClass):
+        def do_GET(self):
+            if self.path.rstrip("/") in ("/version", "/api", "/api/v1", "/apis"):
+                self._send(200, {"major": "1", "minor": "36", "kind": "APIResourceList", "versions": ["v1"],
+                                 "groups": [], "resources": []})
+            else:
+                super().do_GET()
+
+    server.RequestHandlerClass = Handler
+    try:
+        with patch.dict(PATHS, {"/api/v1/namespaces/kube-system/configmaps": ("v1", "ConfigMap")}):
+            yield api
+    finally:
+        api.disconnect()
+        server.shutdown()
+        server.server_close()
+
+
+@contextmanager
+def moving_endpoint(api):
+    """Change the endpoint of the Service twice a second, so that an audit records changes."""
+    stopped = threading.Event()
+
+    def move():
+        while not stopped.wait(0.5):
+            api.put(endpoint_slice(f"10.244.1.{100 + api.version % 100}", name="web0-a", service_name="web0"))
+
+    thread = threading.Thread(target=move)
+    thread.start()
+    try:
+        yield
+    finally:
+        stopped.set()
+        thread.join()
+
+
+def record_following(folder, environment):
+    """Create the files of ``follow`` and ``collect`` in a folder. The controller runs on the node, as the API does."""
+    def run(playbook, **variables):
+        subprocess.run(["ip", "netns", "exec", host.name, "ansible-playbook", "-i", "inventory.yml", playbook,
+                        "-e", json.dumps(variables)], cwd=folder, env=environment, check=True)
+
+    with node() as host, api_with_discovery(host, folder / "pki") as api:
+        fleet, agent, kubeconfig = site(folder, host), Agent(host, folder), str(folder / "pki/kubeconfig")
+        tasks = [{"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "modules"}},
+                 {"ansible.builtin.import_role": {"name": "metal.nodenet.follow"}}]
+        run(str(fleet.write("play.yml", [{"hosts": "all", "gather_facts": False, "tasks": tasks}])),
+            node_cluster="cluster-1.json", follow_kubeconfig=kubeconfig, follow_check_credentials=False,
+            follow_service_manager="none", follow_state_dir=str(agent.folder), **FOLLOW_VARIABLES)
+        api.replace(objects(2)["items"])
+        agent.sent = (agent.folder / "agent/nodenet.pyz").resolve()
+        with follower(agent) as program:
+            program.wait((agent.folder / "follow/followed.json").exists)
+        api.replace(objects(3)["items"])
+        with moving_endpoint(api):
+            run("metal.nodenet.collect", nodenet_cluster_file=None, nodenet_cluster_api={"kubeconfig": kubeconfig},
+                nodenet_recheck_delay=2)
+
+
 def stored_files(folder):
     """Return the data files of a recording by their names in ``releases``."""
     return {str(path.relative_to(folder)).replace(".nodenet", "controller"): path
@@ -103,6 +180,13 @@ def copy(source, target, old, new):
     target.write_bytes(source.read_bytes().replace(str(old).encode(), str(new).encode()))
 
 
+def unpack(recording, folder):
+    """Copy the state directory and the controller's files of a recording to the folder of a test."""
+    for top, target in (("state", "state"), ("controller", ".nodenet")):
+        for path in (recording / top).rglob("*.*"):
+            copy(path, folder / target / path.relative_to(recording / top), FOLDER, folder)
+
+
 def main(commit):
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(temporary)
@@ -110,7 +194,15 @@ def main(commit):
         collection.mkdir(parents=True)
         subprocess.run(["tar", "-x", "-C", collection], check=True,
                        input=subprocess.check_output(["git", "-C", TOP, "archive", commit]))
-        environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": temporary}
+        paths = os.pathsep.join([temporary, os.environ.get("ANSIBLE_COLLECTIONS_PATH", "")])
+        environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": paths}
+        second = folder / "following"
+        second.mkdir()
+        record_following(second, environment)
+        files = {**stored_files(second), "controller/collected.tar.gz": second / ".nodenet/collected.tar.gz"}
+        for name, path in files.items():
+            if not name.startswith("controller/snapshots"):
+                copy(path, RELEASES / commit / "following" / name, second, FOLDER)
         states = record(folder, lambda _fleet, playbook: subprocess.run(
             ["ansible-playbook", "-i", "inventory.yml", playbook], cwd=folder, env=environment, check=True))
         for name, path in stored_files(folder).items():

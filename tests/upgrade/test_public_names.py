@@ -9,6 +9,7 @@ A line of that file is never removed: a renamed thing keeps its old name as an a
 
 from __future__ import annotations
 
+import ast
 import json
 import re
 import subprocess
@@ -69,8 +70,19 @@ def commands(prefix, parser):
             yield from (f"{prefix} {word}" for word in action.option_strings or [action.dest.upper()])
 
 
+def readiness_codes():
+    """Yield the kinds that ``nftables_readiness`` can return. They have no table, so this reads the code."""
+    for path in (TOP / "plugins").rglob("*.py"):
+        source = path.read_text()
+        if "readiness.findings import" in source:
+            for call in ast.walk(ast.parse(source)):
+                if isinstance(call, ast.Call) and ast.unparse(call.func) in ("Finding", "NotChecked"):
+                    yield ast.literal_eval(call.args[0])
+
+
 def public_names():
-    return {*plugins_and_roles(), *playbooks(), *commands("agent", _parser()), *(f"finding {one}" for one in CODES)}
+    return {*plugins_and_roles(), *playbooks(), *commands("agent", _parser()), *(f"finding {one}" for one in CODES),
+            *(f"readiness {code}" for code in readiness_codes())}
 
 
 def test_no_name_is_lost_and_each_new_one_is_listed():

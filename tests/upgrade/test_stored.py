@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import SnapshotFolder
 from support.agent import Agent
 from support.node import node
-from upgrade.record import FOLDER, RELEASES, copy, kernel_state, objects, site
+from upgrade.record import RELEASES, kernel_state, objects, site, unpack
 
 FIRST = pytest.mark.parametrize("old", ["e3e5924"], indirect=True)
 
@@ -29,9 +29,7 @@ class OldNode:
 
     def __init__(self, release, folder, one):
         self.node, self.agent, self.fleet = one, Agent(one, folder), site(folder, one)
-        for path in (RELEASES / release).glob("*/**/*.json*"):
-            name = str(path.relative_to(RELEASES / release)).replace("controller", ".nodenet")
-            copy(path, folder / name, FOLDER, folder)
+        unpack(RELEASES / release, folder)
         self.edit("state/guard/armed.json", deadline=time.time() + 3600)
         self.states = json.loads((RELEASES / release / "kernel.json").read_text())
         one.exec("ipset", "restore", text="\n".join(self.states[2]["sets"]) + "\n")
@@ -166,7 +164,8 @@ def test_an_option_that_the_first_release_was_given_is_not_inherited(old):
 
 
 @pytest.mark.parametrize(("old", "remember", "kept"), [
-    ("e3e5924", True, True), ("e3e5924", False, True), ("947f4d8", True, False)], indirect=["old"])
+    ("e3e5924", True, True), ("e3e5924", False, True), ("947f4d8", True, False), ("ca1fb56", True, False)],
+    indirect=["old"])
 def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept):
     old.guard("confirmed", "run-3")
     if not remember:
