@@ -17,7 +17,7 @@ sanitize_changelog: true
 sections:
   - [major_changes, Major changes]
   - [minor_changes, Minor changes]
-  - [breaking_changes, Breaking changes]
+  - [breaking_changes, Porting guide]
   - [deprecated_features, Deprecated features]
   - [removed_features, Removed features]
   - [security_fixes, Security fixes]
@@ -25,3 +25,4 @@ sections:
   - [known_issues, Known issues]
 trivial_section_name: trivial
 use_fqcn: true
+vcs: auto

@@ -53,8 +53,8 @@ options:
       - Whether floating IPs are enabled in Felix's configuration. If not, only endpoints of OpenStack get rules, as in
         Felix.
       - Detected by default, from C(floatingIPs), if O(cluster) is used. Otherwise V(true).
-      - A node that got floating IPs while the default was V(true) keeps them, with a warning, until you set this
-        option.
+      - If the module keeps floating IPs that a node already has although C(floatingIPs) is not enabled, it warns. Set
+        this option to confirm or remove them.
     type: bool
   metadata_address:
     description:

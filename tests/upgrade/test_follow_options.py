@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The configuration that the role follow of release 947f4d8 wrote opens whole."""
+"""Version 1 of the configuration that the role follow writes opens whole."""
 
 from __future__ import annotations
 

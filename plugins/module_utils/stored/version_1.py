@@ -3,8 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Converts files of version 1 to version 2.
 
-Version 1 has two forms, which only their keys tell apart: the first of release e3e5924, the second of release 947f4d8.
-The values in this file describe those releases, so they must not follow later changes of the code.
+Early builds of 0.1.0 wrote version 1, in two forms that only their keys tell apart. The first form has ``witnesses`` in
+last-applied configurations and ``documents`` in snapshots, where the second one has ``markers`` and ``applied``.
+The values in this file describe those forms, so they must not follow later changes of the code.
 """
 
 from __future__ import annotations
@@ -23,7 +24,7 @@ _ADDED_OPTIONS: dict[str, Content] = {
     "calico_host_ips": {"cluster": None, "dataplane": "iptables", "iptables_mark_mask": "0xffff0000",
                         "node_name": None, "wireguard": False},
 }
-#: The first release detected nothing. So a task has set each option that has another value than these defaults.
+#: The first form has no detected values. So a task has set each option that has another value than these defaults.
 _PROXY_DEFAULTS: Content = {"detect_local": None, "layout": "1.36", "localhost_nodeports": True,
                             "masquerade_all": False, "masquerade_bit": 14, "nodeport_addresses": []}
 

@@ -106,8 +106,8 @@ argument_specs:
             endpoints of OpenStack get rules, as in Felix.
           - Detected by default, from C(floatingIPs), if O(calico_nat_cluster) is
             used. Otherwise V(true).
-          - A node that got floating IPs while the default was V(true) keeps them,
-            with a warning, until you set this option.
+          - If the module keeps floating IPs that a node already has although C(floatingIPs)
+            is not enabled, it warns. Set this option to confirm or remove them.
         type: bool
       calico_nat_floating_ip_mappings:
         description:

@@ -76,7 +76,7 @@ def detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
 
 
 def _keep_floating_ips(disabled: Setting, context: RunContext, earlier: EarlierRuns, warnings: list[str]) -> Setting:
-    """Keep floating IPs enabled on a node that got them by default, as in the first release."""
+    """Keep floating IPs enabled on a node that already has them, until a task sets ``enabled``."""
     if earlier.params.get("enabled"):
         source = "last-applied configuration"
     elif "enabled" not in earlier.explicit and not earlier.params and disabled.source == "default" and any(

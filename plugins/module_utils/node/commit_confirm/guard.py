@@ -20,7 +20,7 @@ ARMED = (GUARD, "armed.json")
 CONFIRMED = (GUARD, "confirmed.json")
 #: Exists while the last confirmed run is being rolled back.
 ROLLING_BACK = (GUARD, "rolling-back.json")
-#: The same, and its name in the first release.
+#: The same, and its name in a state directory with the first form of version 1 (see ``stored/version_1.py``).
 ROLLING_BACK_FILES = (ROLLING_BACK, (GUARD, "returning.json"))
 #: How the last run with a guard ended.
 LAST = (GUARD, "last.json")
