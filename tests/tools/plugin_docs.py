@@ -37,6 +37,13 @@ PLAYBOOKS = ("prepare", "plan", "apply", "verify", "explain", "collect", "merge_
 #: Plugin type, directory of the code, directory of the pages.
 KINDS = (("module", "modules", "modules"), ("connection", "connection", "plugins"), ("filter", "filter", "plugins"),
          ("inventory", "inventory", "plugins"))
+#: The sections of docs/README.md, and the modules in each. Other modules and all filters are used by the playbooks.
+WRITING, INSPECTING, ROLES, PLUGINS, INTERNAL = SECTIONS = (
+    "Modules that write rules", "Modules that inspect", "Roles and playbooks", "Inventory and connection",
+    "Used by the playbooks and roles")
+MODULES = {WRITING: ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block", "calico_host_ips",
+                     "ipvs_cleanup"),
+           INSPECTING: ("node_audit", "packet_trace", "nftables_readiness", "connection_probe", "cluster_snapshot")}
 _return = re.compile(r'(?<=^RETURN = r""").*?(?=""")', re.DOTALL | re.MULTILINE)
 _markup = re.compile(r"\b(RV|O|V|C|I|B|E|M|P)\(((?:[^()]|\([^()]*\))*)\)")
 
@@ -225,16 +232,28 @@ def _with_list(index: str, pages: dict[Path, str]) -> str:
     _old, end, tail = rest.partition(END)
     if not begin or not end:
         raise SystemExit(f"docs/README.md: the lines {BEGIN} and {END} are missing")
-    rows = ["| page | |", "|---|---|"]
-    for path, text in pages.items():
-        _mark, title, short, *_more = text.strip().split("\n\n")
-        rows.append(f"| [{title[2:]}]({path.relative_to(TOP / 'docs').as_posix()}) | {short} |")
+    rows: dict[str, list[str]] = {section: [] for section in SECTIONS}
+    listed = [name for names in MODULES.values() for name in names]
+    for path in sorted(pages, key=lambda page: listed.index(page.stem) if page.stem in listed else len(listed)):
+        _mark, title, short, *_more = pages[path].strip().split("\n\n")
+        link = f"[{title[2:].removeprefix(NAMESPACE)}]({path.relative_to(TOP / 'docs').as_posix()})"
+        rows[_section(path, title)].append(f"| {link} | {short} |")
     for role in sorted(TOP.glob("roles/*/meta/argument_specs.yml")):
         spec = yaml.safe_load(role.read_text(encoding="utf-8"))["argument_specs"]["main"]
         name, short = role.parents[1].name, _sentence(spec["short_description"])
-        rows.append(f"| [{NAMESPACE}{name} (role)](../roles/{name}/README.md) | {short} |")
-    table = "\n".join(rows)
-    return f"{head}{BEGIN}\n\n{table}\n\n{END}{tail}"
+        rows[ROLES].append(f"| [{name} (role)](../roles/{name}/README.md) | {short} |")
+    tables = "\n\n".join("\n".join([f"## {section}", "", "| name | purpose |", "|---|---|", *rows[section]])
+                         for section in SECTIONS)
+    return f"{head}{BEGIN}\n\n{tables}\n\n{END}{tail}"
+
+
+def _section(page: Path, title: str) -> str:
+    """Return the section of docs/README.md that lists a page."""
+    if page.name == "playbooks.md":
+        return ROLES
+    if title.endswith(("(inventory)", "(connection)")):
+        return PLUGINS
+    return next((section for section, names in MODULES.items() if page.stem in names), INTERNAL)
 
 
 def _lines(text: str | list[str] | None) -> list[str]:

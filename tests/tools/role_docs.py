@@ -69,7 +69,9 @@ def _files(faults: list[str]) -> Iterator[tuple[Path, str]]:
             specs["main"]["options"] = _role_options(role, specs["main"]["options"])
             yield path, "---\n" + yaml.dump({"argument_specs": specs}, Dumper=_Dumper, sort_keys=False, width=78)
         faults += _wrong_defaults(role, specs["main"].get("options") or {})
-        yield role / "README.md", _with_tables(role / "README.md", specs)
+        links = {name: f"../../docs/modules/{module}.md#{option}"
+                 for name, module, option, _spec in _module_options(role)}
+        yield role / "README.md", _with_tables(role / "README.md", specs, links)
 
 
 # ---- options of modules as variables of a role ----
@@ -77,18 +79,26 @@ def _files(faults: list[str]) -> Iterator[tuple[Path, str]]:
 
 def _role_options(role: Path, documented: dict[str, Any]) -> dict[str, Any]:
     """Return the variables of a role: its own as they are documented, the others from the modules' documentation."""
-    tasks = (role / "tasks/main.yml").read_text(encoding="utf-8")
-    used = set(re.findall(rf"\b{role.name}_\w+", tasks))
+    used = _used_variables(role)
     options = {name: option for name, option in documented.items() if name in used}
-    from_modules: dict[str, Any] = {}
-    for module in MODULES[role.name]:
+    return options | {name: spec for name, _module, _option, spec in _module_options(role)}
+
+
+def _used_variables(role: Path) -> set[str]:
+    return set(re.findall(rf"\b{role.name}_\w+", (role / "tasks/main.yml").read_text(encoding="utf-8")))
+
+
+def _module_options(role: Path) -> Iterator[tuple[str, str, str, dict[str, Any]]]:
+    """Yield each variable that is an option of a module: its name, the first such module, the option and its spec."""
+    used, seen = _used_variables(role), set()
+    for module in MODULES.get(role.name, ()):
         def variable(option: str, prefix: str = f"{role.name}_{module.removeprefix('calico_')}_") -> str:
             return prefix + option if prefix + option in used else f"{role.name}_{option}"
 
         for name, option in _documentation()[NAMESPACE + module]["doc"]["options"].items():
-            if variable(name) in used:
-                from_modules.setdefault(variable(name), _as_argument_spec(option, variable))
-    return options | from_modules
+            if variable(name) in used - seen:
+                seen.add(variable(name))
+                yield variable(name), module, name, _as_argument_spec(option, variable)
 
 
 @cache
@@ -130,8 +140,8 @@ def _wrong_defaults(role: Path, options: dict[str, Any]) -> Iterator[str]:
                    f"{documented.get(name, 'not set')!r} in meta/argument_specs.yml")
 
 
-def _with_tables(readme: Path, specs: dict[str, Any]) -> str:
-    """Return the text of a README.md with new tables."""
+def _with_tables(readme: Path, specs: dict[str, Any], links: dict[str, str]) -> str:
+    """Return the text of a README.md with new tables. ``links``: where a module documents a variable."""
     head, begin, rest = readme.read_text(encoding="utf-8").partition(BEGIN)
     _old, end, tail = rest.partition(END)
     if not begin or not end:
@@ -139,16 +149,28 @@ def _with_tables(readme: Path, specs: dict[str, Any]) -> str:
     parts = []
     for entry, spec in specs.items():
         title = "" if entry == "main" else f"### With `tasks_from: {entry}`\n\n{_plain(spec['short_description'])}.\n\n"
-        parts.append(title + _table(spec.get("options") or {}))
+        options = spec.get("options") or {}
+        in_main = {} if entry == "main" else specs["main"].get("options") or {}
+        shared = [name for name, option in options.items() if in_main.get(name) == option]
+        own = {name: option for name, option in options.items() if name not in shared}
+        blocks = [_table(own, links)] if own or not shared else []
+        if shared:
+            names = ", ".join(f"`{name}`" for name in shared)
+            blocks.append(f"These variables of the first table apply: {names}.\n")
+        parts.append(title + "\n".join(blocks))
     return f"{head}{BEGIN}\n\n" + "\n".join(parts) + f"\n{END}{tail}"
 
 
-def _table(options: dict[str, Any]) -> str:
+def _table(options: dict[str, Any], links: dict[str, str]) -> str:
     if not options:
         return "No variables.\n"
     rows = ["| variable | type | default | meaning |", "|---|---|---|---|"]
-    rows += [f"| `{name}` | {_type(option)} | {_default(option)} | {_meaning(option)} |"
-             for name, option in _flat(options, "")]
+    for name, option in options.items():
+        if name in links:
+            rows.append(f"| [`{name}`]({links[name]}) | {_type(option)} | {_default(option)} | {_summary(option)} |")
+        else:
+            rows += [f"| `{path}` | {_type(inner)} | {_default(inner)} | {_meaning(inner)} |"
+                     for path, inner in _flat({name: option}, "")]
     return "\n".join(rows) + "\n"
 
 
@@ -169,6 +191,12 @@ def _default(option: dict[str, Any]) -> str:
     if option.get("required"):
         return "**required**"
     return f"`{json.dumps(option['default'])}`" if "default" in option else ""
+
+
+def _summary(option: dict[str, Any]) -> str:
+    """Return the first sentence of the description, and the choices."""
+    sentence = re.split(r"(?<=\.)\s+(?=[A-Z])", _lines(option["description"])[0])[0]
+    return _meaning({**option, "description": sentence})
 
 
 def _meaning(option: dict[str, Any]) -> str:
