@@ -39,9 +39,9 @@ def fleet(tmp_path, nft_node):
     return fleet
 
 
-def _run(fleet, play):
+def _run(fleet, play, *options):
     defaults = {"group/metal.nodenet.nodenet": {"state_dir": "{{ node_state_dir }}"}}
-    fleet.run(str(fleet.write("rules.yml", [{**play, "module_defaults": defaults}]))).ok()
+    return fleet.run(str(fleet.write("rules.yml", [{**play, "module_defaults": defaults}])), *options).ok()
 
 
 def _check_service_and_masquerading(network, cluster_ip):
@@ -54,6 +54,8 @@ def _check_floating_ip(network):
 
 
 def test_inline_data(fleet, network):
+    assert "+-A cali-fip-dnat" in _run(fleet, INLINE, "--check", "--diff").stdout
+    assert not re.search("KUBE-|cali-", network.node.save("ipv4"))
     _run(fleet, INLINE)
     _check_service_and_masquerading(network, "10.96.0.80")
     _check_floating_ip(network)
