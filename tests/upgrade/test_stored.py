@@ -21,6 +21,7 @@ from support.agent import Agent
 from support.node import node
 from upgrade.record import RELEASES, kernel_state, objects, site, unpack
 
+ALL = sorted(path.name for path in RELEASES.iterdir())
 FIRST = pytest.mark.parametrize("old", ["e3e5924"], indirect=True)
 
 
@@ -63,7 +64,7 @@ class OldNode:
         return path
 
 
-@pytest.fixture(params=sorted(path.name for path in RELEASES.iterdir()))
+@pytest.fixture(params=ALL)
 def old(request, tmp_path):
     with node() as one:
         found = OldNode(request.param, tmp_path, one)
@@ -130,13 +131,16 @@ def test_a_plan_accepts_only_its_input(old):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("planned_input", [False, True])
+@pytest.mark.parametrize(("old", "planned_input"), [("e3e5924", False), *((name, True) for name in ALL)],
+                         indirect=["old"])
 def test_a_plan_is_applied(old, planned_input):
+    """The test above compares a new snapshot with the plans of all releases, so one play does that here."""
     old.guard("rolled_back", "run-3")
     old.fleet.playbook("apply", nodenet_plan=".nodenet/plan.json", nodenet_planned_input=planned_input).ok()
     old.check_has(3)
 
 
+@pytest.mark.slow
 @FIRST
 @pytest.mark.parametrize("task", [
     {"metal.nodenet.commit_guard": {"state": "rolled_back"}},

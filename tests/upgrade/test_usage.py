@@ -58,11 +58,13 @@ def test_a_rollback_does_not_make_an_option_inherited(one, tmp_path):
     assert one.module(**task)["changed"]
 
 
+@pytest.mark.slow
 def test_a_path_with_a_comma_is_one_file(fleet, one):
     assert "1 to change" in fleet.playbook("plan", nodenet_cluster_file="east,west.json").ok().flat
     assert one.module(cluster=str(fleet.folder / "east,west.json"), remote_src=True)["changed"]
 
 
+@pytest.mark.slow
 def test_two_modules_have_a_dataplane_variable_of_their_own(fleet, one):
     fleet.role("calico_nat", calico_nat_cluster="east,west.json", calico_nat_state_dir=str(fleet.state_dir("node1")),
                calico_nat_dataplane="iptables", calico_nat_masq_dataplane="bpf", calico_nat_floating_ip_dataplane="bpf",
@@ -71,6 +73,7 @@ def test_two_modules_have_a_dataplane_variable_of_their_own(fleet, one):
     assert ":cali-fip-snat" in one.save("ipv4") and ":cali-fip-dnat" not in one.save("ipv4")
 
 
+@pytest.mark.slow
 def test_details_name_the_chains_in_a_plan(one, tmp_path):
     tasks = [{"metal.nodenet.service_loop_block": {"cidrs": ["10.96.0.0/16"]}},
              {"metal.nodenet.plan_report": {"results_dir": "results", "hosts": ["node1"], "details": True}}]
