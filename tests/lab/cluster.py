@@ -6,23 +6,22 @@
 from __future__ import annotations
 
 import itertools
-import json
 import shutil
 from contextlib import AbstractContextManager, ExitStack
 from pathlib import Path
 from typing import Any
 
-from lab import objects, readme
+from lab import objects
 from lab.churn import Churn, churn
 from lab.control_plane import start_control_plane
-from lab.controller import set_up_controller
+from lab.controller import run_playbook, set_up_controller
 from lab.machine import Machine, boot
 from lab.network import NUMBERS, create_network, node_address
-from lab.nodes import set_up_node
+from lab.nodes import add_kubelet_chains, set_up_node
 from lab.proxy import KubeProxy
-from lab.waiting import wait_until
 from support.playbooks import PlaybookRun
 from support.traffic import replying_server, run_server
+from support.waiting import wait_until
 
 _MODES = {"node1": "nft", "node2": "legacy", "node3": "nftables"}
 
@@ -37,7 +36,7 @@ class Lab:
         self.ctl = cleanup.enter_context(boot("ctl", self.network["ctl"], folder))
         #: The directory in which commands on ctl run. Reports are in its ``.nodenet``.
         self.home = set_up_controller(self.ctl)
-        self.api = start_control_plane(self.ctl)
+        self.api = start_control_plane(self.ctl, cleanup)
         for item in objects.nodes():
             self.api.request("POST", "/api/v1/nodes", item)
         self.api.put(*objects.services())
@@ -47,9 +46,8 @@ class Lab:
         for number in NUMBERS:
             name, server = f"node{number}", f"server{number}"
             self.nodes[name] = cleanup.enter_context(boot(name, self.network[name], folder, ("/home", "/root", "/tmp")))
-            # The node has its own copy of this directory of the real machine.
-            self.nodes[name].exec("rm", "-rf", "/var/lib/nodenet")
             set_up_node(self.nodes[name], node_address(number), self.home / ".ssh")
+            add_kubelet_chains(self.nodes[name])
             cleanup.enter_context(run_server(self.network[server], server, objects.SERVER_PORT))
             self.proxies[name] = KubeProxy(self.nodes[name], self.api, _MODES[name])
             self.proxies[name].start()
@@ -67,14 +65,8 @@ class Lab:
         return self.ctl.exec("kubectl", *words, text=text)
 
     def playbook(self, name: str, *options: str, **variables: Any) -> PlaybookRun:
-        """Run the README's command with a playbook of the collection, such as ``verify``, or with a ``.yml`` file.
-
-        ``variables`` become extra variables.
-        """
-        playbook = name if name.endswith(".yml") else f"metal.nodenet.{name}"
-        command = [playbook if word == "metal.nodenet.verify" else word for word in readme.AUDIT]
-        done = self.ctl.run(*command, *options, *(["-e", json.dumps(variables)] if variables else []))
-        return PlaybookRun(done.returncode, done.stdout, done.stderr)
+        """Run a playbook on ctl, see :func:`lab.controller.run_playbook`."""
+        return run_playbook(self.ctl, name, *options, **variables)
 
     def set_endpoints(self, service: str, *addresses: str) -> None:
         """Replace the endpoints of a Service. Does not wait for kube-proxy."""

@@ -5,15 +5,18 @@
 
 from __future__ import annotations
 
+import json
 import shutil
 import sys
 import sysconfig
 from importlib.metadata import distribution
 from pathlib import Path
+from typing import Any
 
 from lab import readme
 from lab.machine import SHARED, SYSTEM_PATH, Machine
 from live.binaries import binary
+from support.playbooks import PlaybookRun
 
 HOME = SHARED / "home"
 
@@ -31,6 +34,17 @@ def set_up_controller(ctl: Machine) -> Path:
     (home / "venv/bin/kubectl").symlink_to(binary("kubectl"))
     ctl.write(readme.INVENTORY_FILE, readme.INVENTORY)
     return home
+
+
+def run_playbook(ctl: Machine, name: str, *options: str, **variables: Any) -> PlaybookRun:
+    """Run the README's command with a playbook of the collection, such as ``verify``, or with a ``.yml`` file.
+
+    ``variables`` become extra variables.
+    """
+    playbook = name if name.endswith(".yml") else f"metal.nodenet.{name}"
+    command = [playbook if word == "metal.nodenet.verify" else word for word in readme.AUDIT]
+    done = ctl.run(*command, *options, *(["-e", json.dumps(variables)] if variables else []))
+    return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 
 def _install_ansible(ctl: Machine, venv: Path) -> None:

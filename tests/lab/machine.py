@@ -11,23 +11,24 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from support.node import Node
-from support.programs import process
 
 #: Each machine sees the directory of the lab under this path.
 SHARED = Path("/run/lab")
 SYSTEM_PATH = "/usr/sbin:/usr/bin:/sbin:/bin"
+_NAMESPACES = ("--mount", "--uts", "--pid", "--ipc", "--cgroup")
 
 
 class Machine:
     """Runs commands as root, in the directory ``HOME`` of ``environment``."""
 
-    def __init__(self, name: str, network: Node, folder: Path, pid: int) -> None:
+    def __init__(self, name: str, network: Node, folder: Path, pid: int, cgroups: Sequence[Path]) -> None:
         self.name = name
         self.network = network
         #: The directory of the lab, as the tests see it.
         self.folder = folder
         self.environment = {"HOME": "/root", "LANG": "C.UTF-8", "PATH": SYSTEM_PATH}
         self._pid = pid
+        self._cgroups = cgroups
 
     def run(self, *argv: str, text: str = "") -> subprocess.CompletedProcess[str]:
         """Run a command with ``text`` as its input. Return its result, also if it failed."""
@@ -59,25 +60,38 @@ class Machine:
         assert self.is_running(pid), f"{name} on {self.name} has ended:\n{log.read_text()[-5000:]}"
 
     def _command(self, argv: Sequence[str]) -> list[str]:
-        return ["nsenter", f"--target={self._pid}", "--net", "--mount", "--uts", "--pid",
+        return [*_join(self._cgroups), "nsenter", f"--target={self._pid}", "--net", *_NAMESPACES,
                 "/usr/bin/env", "--ignore-environment", f"--chdir={self.environment['HOME']}",
                 *(f"{name}={value}" for name, value in self.environment.items()), *argv]
 
 
 @contextmanager
-def boot(name: str, network: Node, folder: Path, empty: Sequence[str] = ()) -> Iterator[Machine]:
+def boot(name: str, network: Node, folder: Path, empty: Sequence[str] = (),
+         cgroups: Sequence[Path] = ()) -> Iterator[Machine]:
     """Run a machine. Its processes end with the block, and also if the tests are killed.
 
     Its changes of /etc, /run, /usr/local, /var/lib, /var/log and the directories ``empty`` exist only in memory. All
-    other directories are those of the real machine.
+    other directories are those of the real machine. All its processes are in ``cgroups``, which it sees as the roots.
     """
-    command = ["unshare", "--mount", "--uts", "--pid", "--kill-child", "bash", str(Path(__file__).with_name("init.sh")),
-               name, str(folder), *empty]
-    with process(network, command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True) as init:
+    command = [*_join(cgroups), "ip", "netns", "exec", network.name, "unshare", *_NAMESPACES, "--kill-child",
+               "bash", str(Path(__file__).with_name("init.sh")), name, str(folder), *empty]
+    init = subprocess.Popen(command, text=True, stdin=subprocess.PIPE, stdout=subprocess.PIPE, start_new_session=True)
+    try:
         assert init.stdout is not None
         pid = init.stdout.readline()
         assert pid, f"{name} did not boot, see the captured stderr"
+        yield Machine(name, network, folder, int(pid), cgroups)
+    finally:
         try:
-            yield Machine(name, network, folder, int(pid))
-        finally:
             init.communicate(timeout=60)
+        finally:
+            init.kill()
+            init.wait()
+
+
+def _join(cgroups: Sequence[Path]) -> list[str]:
+    """Return the words that run the command after them in these cgroups."""
+    if not cgroups:
+        return []
+    script = 'while [ "$1" != -- ]; do echo $$ >"$1/cgroup.procs"; shift; done; shift; exec "$@"'
+    return ["sh", "-ec", script, "sh", *map(str, cgroups), "--"]

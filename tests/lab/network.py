@@ -9,6 +9,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
 from contextlib import ExitStack
 
 from support.node import Node, node
@@ -29,34 +30,56 @@ def server_address(number: int) -> str:
     return f"10.244.{number}.10"
 
 
+class Network:
+    """A switch, and the hosts that are connected to it directly or through a node. ``cleanup`` deletes them."""
+
+    def __init__(self, cleanup: ExitStack) -> None:
+        self._cleanup = cleanup
+        self.hosts: dict[str, Node] = {}
+        self.switch = cleanup.enter_context(node())
+        self.switch.exec("sysctl", "-qw", "net.ipv4.ip_forward=0")
+        _add_bridge(self.switch, _GATEWAY)
+
+    def add_host(self, name: str, address: str, backend: str = "nft") -> Node:
+        """Connect a new host to the switch."""
+        return self._connect(name, self.switch, address, _GATEWAY, backend)
+
+    def add_node(self, number: int, pod_networks: Mapping[int, str], backend: str = "nft") -> Node:
+        """Connect a host that forwards packets. ``pod_networks`` has the pod CIDR of each node by its number."""
+        host = self.add_host(f"node{number}", node_address(number), backend)
+        host.exec("sysctl", "-qw", "net.ipv4.ip_forward=1", "net.bridge.bridge-nf-call-iptables=1")
+        for other, cidr in pod_networks.items():
+            if other != number:
+                host.ip("route", "add", cidr, "via", node_address(other))
+        return host
+
+    def add_pods(self, number: int) -> None:
+        """Connect serverN and podN to a new bridge of nodeN, as a CNI plugin would."""
+        host, gateway = self.hosts[f"node{number}"], f"10.244.{number}.1"
+        _add_bridge(host, gateway)
+        self._connect(f"server{number}", host, server_address(number), gateway)
+        self._connect(f"pod{number}", host, f"10.244.{number}.20", gateway)
+
+    def _connect(self, name: str, bridge: Node, address: str, gateway: str, backend: str = "nft") -> Node:
+        host = self.hosts[name] = self._cleanup.enter_context(node(backend))
+        host.ip("link", "add", "eth0", "type", "veth", "peer", "name", f"v{name}", "netns", bridge.name)
+        bridge.ip("link", "set", f"v{name}", "master", _BRIDGE, "up")
+        host.ip("address", "add", f"{address}/24", "dev", "eth0")
+        host.ip("link", "set", "eth0", "up")
+        host.ip("route", "add", "default", "via", gateway)
+        return host
+
+
 def create_network(cleanup: ExitStack) -> dict[str, Node]:
     """Create the namespaces, and return them by their names in the lab."""
-    hosts = {}
-
-    def connect(name: str, bridge: Node, address: str, gateway: str, backend: str = "nft") -> Node:
-        one = hosts[name] = cleanup.enter_context(node(backend))
-        one.ip("link", "add", "eth0", "type", "veth", "peer", "name", f"v{name}", "netns", bridge.name)
-        bridge.ip("link", "set", f"v{name}", "master", _BRIDGE, "up")
-        one.ip("address", "add", f"{address}/24", "dev", "eth0")
-        one.ip("link", "set", "eth0", "up")
-        one.ip("route", "add", "default", "via", gateway)
-        return one
-
-    switch = cleanup.enter_context(node())
-    switch.exec("sysctl", "-qw", "net.ipv4.ip_forward=0")
-    _add_bridge(switch, _GATEWAY)
-    connect("ctl", switch, CONTROLLER_ADDRESS, _GATEWAY)
-    connect("client", switch, "192.0.2.50", _GATEWAY)
+    network = Network(cleanup)
+    network.add_host("ctl", CONTROLLER_ADDRESS)
+    network.add_host("client", "192.0.2.50")
+    pod_networks = {number: f"10.244.{number}.0/24" for number in NUMBERS}
     for number in NUMBERS:
-        one = connect(f"node{number}", switch, node_address(number), _GATEWAY, "legacy" if number == 2 else "nft")
-        gateway = f"10.244.{number}.1"
-        _add_bridge(one, gateway)
-        one.exec("sysctl", "-qw", "net.ipv4.ip_forward=1", "net.bridge.bridge-nf-call-iptables=1")
-        connect(f"server{number}", one, server_address(number), gateway)
-        connect(f"pod{number}", one, f"10.244.{number}.20", gateway)
-        for other in set(NUMBERS) - {number}:
-            one.ip("route", "add", f"10.244.{other}.0/24", "via", node_address(other))
-    return hosts
+        network.add_node(number, pod_networks, "legacy" if number == 2 else "nft")
+        network.add_pods(number)
+    return network.hosts
 
 
 def _add_bridge(one: Node, address: str) -> None:

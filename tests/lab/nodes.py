@@ -22,9 +22,8 @@ def set_up_node(node: Machine, address: str, ssh_folder: Path) -> None:
     """Set up a node. ``ssh_folder`` is the controller's: the node accepts its key, and is added to its known hosts."""
     for tool in ("iptables", "ip6tables"):
         node.exec("update-alternatives", "--quiet", "--set", tool, f"/usr/sbin/{tool}-{node.network.backend}")
-        # A kubelet creates these chains.
-        for chain in ("KUBE-IPTABLES-HINT", "KUBE-KUBELET-CANARY"):
-            node.exec(tool, "-t", "mangle", "-N", chain)
+    # The node has its own copy of this directory of the real machine.
+    node.exec("rm", "-rf", "/var/lib/nodenet")
 
     # The real machine may have a user with this name.
     node.exec("sed", "-i", f"/^{USER}:/d", "/etc/passwd", "/etc/shadow")
@@ -37,3 +36,10 @@ def set_up_node(node: Machine, address: str, ssh_folder: Path) -> None:
         known_hosts.write(f"{address} {node.exec('cat', '/run/host_key.pub')}")
     node.write("/run/sshd_config", _SSHD)
     node.exec("/usr/sbin/sshd", "-f", "/run/sshd_config")
+
+
+def add_kubelet_chains(node: Machine) -> None:
+    """Create the chains of a kubelet on a node that has none."""
+    for tool in ("iptables", "ip6tables"):
+        for chain in ("KUBE-IPTABLES-HINT", "KUBE-KUBELET-CANARY"):
+            node.exec(tool, "-t", "mangle", "-N", chain)

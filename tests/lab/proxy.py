@@ -11,10 +11,10 @@ from typing import Any
 
 import yaml
 from lab.machine import SHARED, SYSTEM_PATH, Machine
-from lab.waiting import wait_until
 from live.api_server import ClusterAdmin
 from live.binaries import KUBERNETES, binary
 from live.kube_proxy import NFTABLES, backend_tools
+from support.waiting import wait_until
 
 _API = "/api/v1/namespaces/kube-system"
 _ACCOUNT = "/run/secrets/kubernetes.io/serviceaccount"

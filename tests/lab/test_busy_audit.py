@@ -13,7 +13,7 @@ from contextlib import contextmanager
 
 import pytest
 from lab.objects import SERVERS
-from lab.waiting import wait_until
+from support.waiting import wait_until
 
 AUDITS = int(os.environ.get("NODENET_AUDITS", "2"))
 NODES = ["node1", "node2", "node3"]
@@ -86,6 +86,7 @@ def test_causes_are_named_among_the_changes(lab):
         assert re.search(r"node3\n +missing: default/web1:main\n", run.stdout), run.text
     finally:
         lab.exec("node2", "iptables", "-w", "-D", *cut)
+        lab.set_endpoints("app159", *SERVERS)
         for proxy in lab.proxies.values():
             proxy.start()
 

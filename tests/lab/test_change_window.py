@@ -7,8 +7,11 @@ from __future__ import annotations
 
 import json
 
+import pytest
 from lab.objects import SERVERS
-from lab.waiting import wait_until
+from support.waiting import wait_until
+
+pytestmark = pytest.mark.spoils_lab
 
 WINDOW = {"nodenet_plan": ".nodenet/plan.json", "nodenet_current_endpoints": True, "kube_nat_masquerade_all": True,
           "kube_nat_mode": "{{ 'nftables' if inventory_hostname == 'node3' else 'iptables' }}",

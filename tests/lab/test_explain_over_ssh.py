@@ -15,9 +15,13 @@ def test_a_drop_on_the_node_of_the_endpoint_is_named(lab: Lab) -> None:
     run = lab.playbook("explain", source="192.0.2.13", service="default/web2", nodenet_connect=True).ok()
     assert "Real connection: connected. That agrees." in run.flat, run.text
 
-    lab.exec("node2", "iptables", "-w", "-I", "FORWARD", "-d", "10.244.2.0/24", "-j", "DROP")
-    assert lab.probe("pod3", "10.96.0.82", 80) is None
-    run = lab.playbook("explain", "-e", "source=default/cart", "-e", "service=default/web2")
+    drop = ("FORWARD", "-d", "10.244.2.0/24", "-j", "DROP")
+    lab.exec("node2", "iptables", "-w", "-I", *drop)
+    try:
+        assert lab.probe("pod3", "10.96.0.82", 80) is None
+        run = lab.playbook("explain", "-e", "source=default/cart", "-e", "service=default/web2")
+    finally:
+        lab.exec("node2", "iptables", "-w", "-D", *drop)
     run.failed("Answer: No. Cause: node2:", "-d 10.244.2.0/24 -j DROP", "Fix:")
     assert "item=node1" not in run.text
     assert "the request fails here" in (lab.home / ".nodenet/explain.html").read_text()
@@ -25,3 +29,4 @@ def test_a_drop_on_the_node_of_the_endpoint_is_named(lab: Lab) -> None:
     may_not_list_pods = {"impersonate_user": "system:serviceaccount:kube-system:kube-proxy"}
     lab.playbook("explain", source="default/cart", service="default/web2",
                  nodenet_cluster_api=may_not_list_pods).failed("Allow the verb list for the resource pods")
+    lab.kubectl("delete", "pod", "cart", "--force")

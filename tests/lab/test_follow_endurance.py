@@ -34,6 +34,8 @@ from support.cluster_api import HOST, PORT, TOKEN
 from support.follower import follower, write_options
 from support.node import Node, node
 
+pytestmark = pytest.mark.spoils_lab
+
 _SECONDS = 60 * float(os.environ.get("NODENET_ENDURANCE_MINUTES") or 0)
 #: More than half of all Services.
 _REPLACED = 80

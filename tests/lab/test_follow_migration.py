@@ -17,11 +17,13 @@ import pytest
 from lab import readme
 from lab.cluster import Lab
 from lab.network import NUMBERS, node_address
-from lab.waiting import wait_until
 from support.follower import ask
 from support.node import Node
 from support.playbooks import PlaybookRun
 from support.traffic import ContinuousClient
+from support.waiting import wait_until
+
+pytestmark = pytest.mark.spoils_lab
 
 _PAGE = (readme.TOP / "docs/follow.md").read_text(encoding="utf-8")
 _FOLDER = "/var/lib/nodenet/follow"

@@ -7,9 +7,12 @@ from __future__ import annotations
 
 import re
 
+import pytest
 import yaml
 from lab import readme
 from support.playbooks import PlaybookRun
+
+pytestmark = pytest.mark.spoils_lab
 
 
 def run_page(lab, name):

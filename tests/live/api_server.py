@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import json
 import ssl
-import time
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
@@ -18,9 +17,11 @@ from live.binaries import binary
 from support.cluster_api import HOST, PATHS, PORT, TOKEN, Key, Object, create_certificates
 from support.node import Node, enter_namespace
 from support.programs import process
+from support.waiting import wait_until
 
 _ETCD_PORT = 2379
-_START_SECONDS = 120
+#: The servers also end if the tests are killed.
+_END_WITH_TESTS = ("setpriv", "--pdeathsig=KILL")
 #: What kube-proxy reads.
 _LISTS = [path for path, (version, kind) in PATHS.items()
           if kind in ("Service", "EndpointSlice", "Node") and "beta" not in version]
@@ -108,9 +109,10 @@ def _path(item: Object) -> str:
 def etcd(one: Node, folder: Path) -> Iterator[None]:
     """Run etcd on a node."""
     client, peer = f"http://{HOST}:{_ETCD_PORT}", f"http://{HOST}:{_ETCD_PORT + 1}"
-    command = [binary("etcd"), "--data-dir", folder / "etcd", "--unsafe-no-fsync", "--log-level", "error",
-               "--listen-client-urls", client, "--advertise-client-urls", client, "--listen-peer-urls", peer,
-               "--initial-advertise-peer-urls", peer, "--initial-cluster", f"default={peer}"]
+    command = [*_END_WITH_TESTS, binary("etcd"), "--data-dir", folder / "etcd", "--unsafe-no-fsync",
+               "--log-level", "error", "--listen-client-urls", client, "--advertise-client-urls", client,
+               "--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+               "--initial-cluster", f"default={peer}"]
     with open(folder / "etcd.log", "a", encoding="utf-8") as log, process(one, list(map(str, command)), stderr=log):
         yield
 
@@ -119,12 +121,14 @@ def etcd(one: Node, folder: Path) -> Iterator[None]:
 def kube_apiserver(one: Node, folder: Path, *options: str) -> Iterator[ClusterAdmin]:
     """Run the API server on ``127.0.0.1:6443`` of a node with etcd.
 
-    ``folder`` gets the files of ``create_certificates``. Their token and kubeconfig belong to an administrator.
+    ``folder`` gets the files of ``create_certificates``, unless it has ``ca.crt``, ``server.crt`` and ``server.key``.
+    The token and the kubeconfig belong to an administrator. ``options`` add flags, or replace those with one value.
     """
     create_certificates(folder)
     (folder / "tokens.csv").write_text(f"{TOKEN},admin,admin,system:masters\n")
     command = [
-        binary("kube-apiserver"), f"--etcd-servers=http://{HOST}:{_ETCD_PORT}", f"--bind-address={HOST}",
+        *_END_WITH_TESTS, binary("kube-apiserver"),
+        f"--etcd-servers=http://{HOST}:{_ETCD_PORT}", f"--bind-address={HOST}",
         f"--secure-port={PORT}", "--advertise-address=192.0.2.11", "--endpoint-reconciler-type=none",
         "--authorization-mode=RBAC", f"--token-auth-file={folder}/tokens.csv", f"--client-ca-file={folder}/ca.crt",
         f"--tls-cert-file={folder}/server.crt", f"--tls-private-key-file={folder}/server.key",
@@ -134,8 +138,6 @@ def kube_apiserver(one: Node, folder: Path, *options: str) -> Iterator[ClusterAd
     log = folder / "apiserver.log"
     with open(log, "a", encoding="utf-8") as output, process(one, list(map(str, command)), stderr=output) as server:
         admin = ClusterAdmin(one, folder)
-        end = time.monotonic() + _START_SECONDS
-        while not admin.is_ready():
-            assert server.poll() is None and time.monotonic() < end, log.read_text()[-5000:]
-            time.sleep(0.2)
+        wait_until(lambda: server.poll() is not None or admin.is_ready(), f"the API server is ready, see {log}")
+        assert server.poll() is None, log.read_text()[-5000:]
         yield admin

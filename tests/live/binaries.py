@@ -28,8 +28,10 @@ _PACKAGES = {
     "kube-apiserver": "kubernetes-server=={}",
     "kube-controller-manager": "kubernetes-server=={}",
     "kube-proxy": "kubernetes-node=={}",
+    "kube-scheduler": "kubernetes-server=={}",
     "kubeadm": "kubernetes-node=={}",
     "kubectl": "kubernetes-client=={}",
+    "kubelet": "kubernetes-node=={}",
 }
 #: All checkouts share the installed packages.
 _CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "metal.nodenet"

@@ -12,10 +12,12 @@ from typing import TypeVar
 T = TypeVar("T")
 
 
-def wait_until(condition: Callable[[], T], what: str, seconds: float = 60) -> T:
+def wait_until(condition: Callable[[], T], what: str, seconds: float = 120) -> T:
     """Return the first result of ``condition`` that is true. ``what`` describes it in the failure message."""
-    end = time.monotonic() + seconds
+    start = time.monotonic()
     while not (result := condition()):
-        assert time.monotonic() < end, f"waited {seconds} seconds in vain until {what}"
-        time.sleep(0.02)
+        waited = time.monotonic() - start
+        assert waited < seconds, f"waited {seconds} seconds in vain until {what}"
+        # Many conditions start a program, so a long wait asks less often.
+        time.sleep(min(0.02 + waited / 20, 0.25))
     return result

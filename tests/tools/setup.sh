@@ -72,6 +72,25 @@ install_debian_packages() {
     apt-get install -q -y --no-install-recommends $missing
 }
 
+# The nodes of tests/lab/kubelets run these programs. They are only unpacked: an installation would start and enable
+# containerd on this machine, replace its busybox, and could change the runtime and the network plugins of podman.
+unpack_node_packages() {
+    [ "$what" = lab ] || return 0
+    packages="busybox-static containerd containernetworking-plugins runc"
+    [ "$(cat "$VENV/lab/.packages" 2>/dev/null)" != "$packages" ] || return 0
+    say "unpacking Debian packages into $VENV/lab: $packages"
+    has apt-get || die "apt-get does not exist, but the lab needs Debian's packages"
+    download=$(mktemp -d)
+    # apt-get downloads as this user.
+    chown _apt "$download" 2>/dev/null || true
+    # shellcheck disable=SC2086  # several words
+    (cd "$download" && { apt-get download -q $packages || { apt-get update -q && apt-get download -q $packages; }; })
+    rm -rf "$VENV/lab"
+    for file in "$download"/*.deb; do dpkg-deb --extract "$file" "$VENV/lab"; done
+    rm -rf "$download"
+    echo "$packages" >"$VENV/lab/.packages"
+}
+
 install_python_packages() {
     set -- "$top/requirements.txt"
     case $what in lint | test | lab | vm) set -- "$@" "$top/tests/requirements.txt" ;; esac
@@ -127,6 +146,7 @@ case $what in
         install_debian_packages
         install_python_packages
         install_collections
+        unpack_node_packages
         link_checkout
         ;;
     *) die "unknown: $what" ;;
