@@ -15,10 +15,12 @@ mkdir /etc/cni/net.d /etc/kubernetes/manifests
 mkdir -p "/run/lab/$HOSTNAME-pods" /var/log/pods
 mount --bind "/run/lab/$HOSTNAME-pods" /var/log/pods
 
-# The kubelet and the controller manager create a directory for volume plugins here.
-mkdir -p /run/overlay/libexec/{upper,work}
-mount -t overlay -o lowerdir=/usr/libexec,upperdir=/run/overlay/libexec/upper,workdir=/run/overlay/libexec/work \
-    overlay /usr/libexec
+# containerd, the kubelet and the hostPath volumes of pods create directories here, such as /usr/lib/modules.
+for folder in /opt /usr; do
+    own=/run/overlay$folder
+    mkdir -p "$own"/{upper,work}
+    mount -t overlay -o "lowerdir=$folder,upperdir=$own/upper,workdir=$own/work" overlay "$folder"
+done
 
 # Privileged pods get every device of their node, so it has none of the real machine's hardware.
 mkdir -p /run/dev/{pts,shm}

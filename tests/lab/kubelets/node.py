@@ -19,8 +19,6 @@ from support.waiting import wait_until
 PROGRAMS = SHARED / "bin"
 _CONTAINERD = f"""\
 version = 2
-# It would create /opt/containerd on the real machine.
-disabled_plugins = ["io.containerd.internal.v1.opt"]
 [plugins."io.containerd.grpc.v1.cri"]
   sandbox_image = "localhost/busybox:1"
   restrict_oom_score_adj = true
