@@ -6,7 +6,9 @@ TOP := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 VENV ?= .venv
 PYTHON ?= python3
 # Variables of single commands, see "make help"
+PART ?= 1/1
 SCENARIO ?=
+TESTS ?=
 RELEASE ?= bookworm
 BACKEND ?= nft
 EXAMPLES ?= 5000
@@ -38,23 +40,26 @@ unexport PYTHONUNBUFFERED
 
 help:
 	@echo "make demo       Show what the collection does, on a simulated node. 1 minute, needs root"
-	@echo "make test       Run before each change: fast checks and tests, the demo, one scenario. Needs root"
-	@echo "make slow       Run the other static checks, and the slow tests, which include the legacy backend. Needs root"
-	@echo "make test-all   Run all tests and checks: test, all static checks, slow tests, versions. Needs root"
-	@echo "make lint       Run all static checks: style, types, documentation, build. 5 minutes"
+	@echo "make test       Run before each change: fast checks, and tests on the real kernel. Needs root"
+	@echo "make slow       Run the slow tests: whole plays, pages, more cases, the legacy backend. Needs root"
+	@echo "                Run a part of them: PART=2/3"
+	@echo "make lint       Run all static checks: style, types, documentation, build"
+	@echo "make test-all   Run everything that CI runs in turn. Many hours, needs root and micromamba"
 	@echo
 	@echo "make molecule   Run all scenarios on podman containers. Needs root"
 	@echo "                Run some: SCENARIO=\"kube_nat fleet\" RELEASE=trixie BACKEND=legacy"
 	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. 2 hours, needs root"
 	@echo "make versions   Test the newest ansible-core, and a node with the oldest Python. 10 minutes, needs root"
 	@echo "make lab        Test over SSH on a real API server and three nodes with kube-proxy. Needs root and micromamba"
+	@echo "                Run one file: TESTS=tests/lab/test_readme_audit.py"
 	@echo "make vm         Test IPVS mode, and apply without loaded modules, on Debian's kernel in QEMU. Needs the same"
-	@echo "make live       Run both, and test beside the real kube-proxy, API server and Felix. Needs the same"
+	@echo "make live       Test beside the real kube-proxy, API server and Felix. Needs the same"
+	@echo "                Run one file: TESTS=tests/live/test_take_over.py"
 	@echo "                Other versions of kube-proxy: PROXY=\"1.30.3 1.32.3\""
 	@echo "                Felix, and versions that conda-forge lacks: NODENET_BINARIES=DIRECTORY, see CONTRIBUTING.md"
 	@echo "make record     Record the rules of the real kube-proxy for tests/conformance, and audit them: PROXY=1.34.3"
-	@echo "make mutations  Test the scenarios: each must detect faults built into the collection. 1 hour, needs root"
-	@echo "                Run some: SCENARIO=kube_nat"
+	@echo "make mutations  Check that tests and scenarios detect faults built into the collection. 1 hour, needs root"
+	@echo "                Run some: SCENARIO=kube_nat, SCENARIO=tests for those of make test, or PART=2/12"
 	@echo "make fuzz       Test with EXAMPLES=5000 random inputs for each property. Hours, needs root"
 	@echo "make bench      Measure the performance. Needs root. Run some: BENCH=\"kernel fleet\""
 	@echo
@@ -71,18 +76,18 @@ test:
 	@$(TOP)/tests/tools/check.sh test
 
 slow:
-	@$(TOP)/tests/tools/setup.sh test
-	@$(TOP)/tests/tools/check.sh slow
+	@$(TOP)/tests/tools/setup.sh slow
+	@$(TOP)/tests/tools/check.sh slow $(PART)
 
-test-all: test slow
-	@$(TOP)/tests/tools/versions.sh
+test-all:
+	@$(TOP)/.ci/run all
 
 lint:
 	@$(TOP)/tests/tools/setup.sh lint
 	@$(TOP)/tests/tools/check.sh lint
 
 molecule:
-	@$(TOP)/tests/tools/setup.sh test
+	@$(TOP)/tests/tools/setup.sh slow
 	@NODENET_DEBIAN_RELEASE="$(RELEASE)" NODENET_BACKEND="$(BACKEND)" $(TOP)/tests/tools/molecule.sh $(SCENARIO)
 
 matrix: RELEASE := bullseye bookworm trixie
@@ -90,28 +95,29 @@ matrix: BACKEND := nft legacy
 matrix: molecule
 
 versions:
-	@$(TOP)/tests/tools/setup.sh test
+	@$(TOP)/tests/tools/setup.sh slow
 	@$(TOP)/tests/tools/versions.sh
 
 lab:
 	@$(TOP)/tests/tools/setup.sh lab
-	@$(VENV)/bin/pytest -q $(TOP)/tests/lab
+	@$(VENV)/bin/pytest -q $(addprefix $(TOP)/,$(or $(TESTS),tests/lab))
 
 vm:
 	@$(TOP)/tests/tools/setup.sh vm
 	@cd $(TOP)/tests && python -c 'from live.binaries import binary; binary("kube-proxy")'
 	@$(TOP)/tests/tools/vm.sh pytest -q tests/vm
 
-live: lab vm
-	@NODENET_LIVE_VERSIONS="$(PROXY)" pytest -q $(TOP)/tests/live
+live:
+	@$(TOP)/tests/tools/setup.sh lab
+	@NODENET_LIVE_VERSIONS="$(PROXY)" pytest -q $(addprefix $(TOP)/,$(or $(TESTS),tests/live))
 
 record:
 	@$(TOP)/tests/tools/setup.sh lab
 	@NODENET_LIVE_VERSIONS="$(PROXY)" NODENET_RECORD=1 pytest -q $(TOP)/tests/live/test_kube_proxy.py
 
 mutations:
-	@$(TOP)/tests/tools/setup.sh test
-	@python $(TOP)/tests/tools/mutate.py $(SCENARIO)
+	@$(TOP)/tests/tools/setup.sh slow
+	@python $(TOP)/tests/tools/mutate.py --part $(PART) $(SCENARIO)
 
 fuzz:
 	@$(TOP)/tests/tools/setup.sh test
@@ -123,7 +129,7 @@ bench:
 	@$(TOP)/tests/tools/bench.sh $(BENCH)
 
 setup:
-	@$(TOP)/tests/tools/setup.sh test
+	@$(TOP)/tests/tools/setup.sh slow
 
 clean:
 	@$(TOP)/tests/tools/setup.sh clean

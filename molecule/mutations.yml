@@ -1,6 +1,7 @@
 ---
-# Faults that the scenarios must detect. "make mutations" applies one at a time to a copy of the checkout: it replaces
-# the text "old", which occurs once in "file", by "new", and runs "scenario".
+# Faults that scenarios and tests must detect. "make mutations" applies one at a time to a copy of the checkout: it
+# replaces the text "old", which occurs once in "file", by "new". Then it runs "scenario", or the part of the file
+# "tests" that "make test" runs.
 - what: A pod that connects to itself through a service is not masqueraded
   scenario: kube_nat
   file: plugins/module_utils/kube_proxy/iptables/service_chains.py
@@ -261,3 +262,73 @@
   file: plugins/module_utils/kube_proxy/nftables/service_rules.py
   old: "{address_set(ranges)} drop"
   new: "{address_set(ranges)} return"
+- what: Foreign rules in a chain with a jump are deleted
+  tests: tests/integration/test_foreign.py
+  file: plugins/module_utils/netfilter/plan/jumps.py
+  old: "return _STALE if target in ours else _FOREIGN"
+  new: "return _STALE"
+- what: Foreign chains whose names begin with KUBE are removed
+  tests: tests/integration/test_foreign.py
+  file: plugins/module_utils/kube_proxy/iptables/ownership.py
+  old: "return name.startswith(chain_names.SERVICE_PREFIXES) or name in fixed"
+  new: 'return name.startswith("KUBE") or name in fixed'
+- what: A failed run undoes only its last step
+  tests: tests/integration/test_failure.py
+  file: plugins/module_utils/reconcile/failure.py
+  old: "in reversed(applied):"
+  new: "in applied[-1:]:"
+- what: A failed run is not undone after a bug
+  tests: tests/integration/test_failure.py
+  file: plugins/module_utils/reconcile/failure.py
+  old: "except BaseException as error:"
+  new: "except KeyboardInterrupt as error:"
+- what: An undo does not restore the sets
+  tests: tests/integration/test_calico_failure.py
+  file: plugins/module_utils/reconcile/iptables/apply.py
+  old: "    _write_sets(state, sets, frozenset())\n"
+  new: ""
+- what: A run does not notice that the kernel has other rules than planned
+  tests: tests/integration/test_failure.py
+  file: plugins/module_utils/reconcile/iptables/apply.py
+  old: "    if differing:\n"
+  new: "    if False:\n"
+- what: A run writes beside a running kube-proxy
+  tests: tests/integration/test_failure.py
+  file: plugins/module_utils/reconcile/reconcile.py
+  old: "others = () if options.takeover else other_programs()"
+  new: "others = ()"
+- what: Check mode writes
+  tests: tests/integration/test_states.py
+  file: plugins/module_utils/reconcile/reconcile.py
+  old: "writes = changed and not options.check_mode"
+  new: "writes = changed"
+- what: A module ignores the guard of another run
+  tests: tests/integration/test_guard.py
+  file: plugins/module_utils/node/commit_confirm/guard.py
+  old: "if armed.run_id != run_id:"
+  new: "if False:"
+- what: A rollback restores nothing
+  tests: tests/integration/test_guard.py
+  file: plugins/module_utils/node/commit_confirm/rollback.py
+  old: "*guard.ROLLING_BACK)\n    restored = carry_out(steps, log)"
+  new: "*guard.ROLLING_BACK)\n    restored = []"
+- what: A confirmation discards the snapshot
+  tests: tests/integration/test_guard.py
+  file: plugins/module_utils/node/commit_confirm/confirm.py
+  old: "state_dir.move(guard.SNAPSHOT, guard.PREVIOUS_SNAPSHOT)"
+  new: "pass"
+- what: The playbook does not roll back after a failed probe
+  tests: tests/integration/test_fleet_apply.py
+  file: playbooks/tasks/apply_node.yml
+  old: "when: fleet_is_armed and not fleet_is_confirmed"
+  new: "when: false"
+- what: The healer does not notice a flush
+  tests: tests/integration/test_heal.py
+  file: plugins/module_utils/node/healing/heal.py
+  old: "if _is_damaged(state_dir, log):"
+  new: "if False:"
+- what: Flows to a removed endpoint stay
+  tests: tests/integration/test_flows.py
+  file: plugins/module_utils/kube_proxy/stale_flows.py
+  old: "if keep or old:"
+  new: "if False:"

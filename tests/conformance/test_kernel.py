@@ -43,7 +43,8 @@ def _parameters(second_only: bool = False, keeps_old_rules: bool = False) -> lis
 
 def _with_conntrack_calls() -> list[Any]:
     """Return the parameters of recordings that include the conntrack calls, even if there were none."""
-    return [one for one in _parameters(second_only=True) if one.values[0].conntrack(one.values[1]) is not None]
+    return [one for one in _parameters(second_only=True)
+            if one.values[2] == "nft" and one.values[0].conntrack(one.values[1]) is not None]
 
 
 @pytest.fixture
@@ -111,7 +112,7 @@ def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, vers
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters())
-@pytest.mark.sampled(every=7)
+@pytest.mark.sampled(every=22)
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, version: str, backend: str,
                                                          tmp_path: Path) -> None:
     result = kube_node.four_ways(**module_arguments(case, version, tmp_path), backend=backend)
@@ -125,7 +126,7 @@ def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: 
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters(second_only=True))
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=6)
 def test_update_gives_the_second_state_and_writes_only_chains_that_differ(kube_node: Node, case: Case, version: str,
                                                                           tmp_path: Path) -> None:
     _load(kube_node, case, version)
@@ -180,7 +181,7 @@ def test_recordings_have_conntrack_calls() -> None:
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _with_conntrack_calls())
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=6)
 def test_update_selects_all_flows_that_kube_proxy_deleted(kube_node: Node, case: Case, version: str,
                                                           tmp_path: Path) -> None:
     _load(kube_node, case, version)

@@ -12,6 +12,7 @@ import tempfile
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items, read_file
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
@@ -100,6 +101,7 @@ def as_watch(document: Any) -> bytes:
                       for item in objects for event in ("ADDED", "DELETED", "ADDED"))
 
 
+@pytest.mark.slow
 @fuzzed()
 @given(documents, st.sampled_from((as_json, as_yaml, as_watch)), st.booleans())
 @counted

@@ -112,6 +112,7 @@ def test_templates_and_commands_in_objects_are_not_executed(one: Node, tmp_path:
     assert " changed=5 " in done.stdout, done.stdout[-2000:]
 
 
+@pytest.mark.slow
 def test_templates_in_error_messages_are_not_executed(one: Node, tmp_path: Path) -> None:
     marker, proof = tmp_path / "pwned", tmp_path / "proof"
     # Prove that the attack works: in a playbook, the same text is a template.

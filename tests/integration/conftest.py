@@ -16,15 +16,24 @@ from support.random_rules import INTERFACES
 from support.shims import Shims
 
 
-@pytest.fixture(params=["nft", "legacy"])
+def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
+    """Run a test on the nft backend, and also on the legacy backend if it has the marker ``both_backends``."""
+    backends = ["nft", "legacy"] if metafunc.definition.get_closest_marker("both_backends") else ["nft"]
+    chosen_by_test = [name for marker in metafunc.definition.iter_markers("parametrize") for name in marker.args[0]]
+    for fixture, values in (("kube_node", backends), ("proxy_node", [*backends, "nftables mode"])):
+        if fixture in metafunc.fixturenames and fixture not in chosen_by_test:
+            metafunc.parametrize(fixture, values, indirect=True)
+
+
+@pytest.fixture
 def kube_node(request: pytest.FixtureRequest) -> Iterator[Node]:
-    """A node with one interface and no rules. The test runs once for each backend."""
+    """A node with one interface and no rules."""
     with node(request.param) as one:
         one.add_interface("eth0", ["192.0.2.11/24", "2001:db8::11/64"])
         yield one
 
 
-@pytest.fixture(params=["nft", "legacy", "nftables mode"])
+@pytest.fixture
 def proxy_node(request: pytest.FixtureRequest) -> Iterator[Node]:
     """The same, and once for nftables mode of kube-proxy."""
     mode = "nftables" if request.param == "nftables mode" else "iptables"
@@ -35,7 +44,7 @@ def proxy_node(request: pytest.FixtureRequest) -> Iterator[Node]:
 
 @pytest.fixture
 def nft_node() -> Iterator[Node]:
-    """The same, only with the nft backend. For tests that do not depend on the backend."""
+    """The same, always with the nft backend."""
     with node("nft") as one:
         one.add_interface("eth0", ["192.0.2.11/24", "2001:db8::11/64"])
         yield one
@@ -69,13 +78,13 @@ def shims(tmp_path: Path) -> Shims:
 
 @pytest.fixture
 def agent(kube_node: Node, tmp_path: Path) -> Iterator[Agent]:
-    """The state directory and the node agent of a test node. The test runs once for each backend."""
+    """The state directory and the node agent of a test node."""
     yield from _agent(kube_node, tmp_path)
 
 
 @pytest.fixture
 def nft_agent(nft_node: Node, tmp_path: Path) -> Iterator[Agent]:
-    """The same, only with the nft backend."""
+    """The same, always with the nft backend."""
     yield from _agent(nft_node, tmp_path)
 
 

@@ -117,6 +117,7 @@ def test_a_cluster_file_completes_a_bundle(bundle, tmp_path, tool):
     assert "1 node: 1 ok" in offline(tmp_path, bundle(tool), cluster="cluster.json").ok().flat
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("tool", "mode"), [("microk8s", "iptables"), ("rancher", "nftables")])
 def test_a_firewall_and_a_missing_service_are_found_without_endpoints(bundle, nft_node, tmp_path, tool, mode):
     nft_node.module(cluster=str(tmp_path / "cluster.json"), node_name="node1", backend="nft", mode=mode)
@@ -125,6 +126,7 @@ def test_a_firewall_and_a_missing_service_are_found_without_endpoints(bundle, nf
     offline(tmp_path, path).failed("1 broken", "missing: default/new:http", "-j DROP", "default/web:http")
 
 
+@pytest.mark.slow
 def test_collect_gives_the_results_of_the_nodes_without_secrets(bundle, nft_node, tmp_path):
     secret = {"annotations": {"password": "hidden"}}
     (tmp_path / "all.json").write_text(json.dumps({"kind": "List", "items": [

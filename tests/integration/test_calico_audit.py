@@ -29,6 +29,7 @@ def felix_node(kube_node: Node) -> Node:
 
 @pytest.mark.parametrize("rule_hashes", [True, False])
 @pytest.mark.parametrize("insert_mode", ["insert", "append"])
+@pytest.mark.sampled(every=4)
 def test_audit_beside_felix_reports_no_change(felix_node: Node, rule_hashes: bool, insert_mode: str) -> None:
     before = everything(felix_node)
     for check in (True, False):
@@ -54,6 +55,7 @@ MEMBERS = [
 
 @pytest.mark.parametrize(("module", "command", "header", "difference"), MEMBERS,
                          ids=[command for _module, command, *_rest in MEMBERS])
+@pytest.mark.sampled(every=5)
 def test_one_wrong_member_is_shown_and_repaired(felix_node: Node, module: ModuleType, command: str, header: str,
                                                 difference: list[str]) -> None:
     before = everything(felix_node)
@@ -99,7 +101,7 @@ def ids(cases: list[tuple[ModuleType, str, str, str]]) -> list[str]:
 
 
 @pytest.mark.parametrize(("module", "table", "rule", "place"), MISSING, ids=ids(MISSING))
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=8)
 def test_one_missing_rule_or_jump_is_shown_and_repaired(felix_node: Node, module: ModuleType, table: str, rule: str,
                                                         place: str) -> None:
     before = everything(felix_node)
@@ -123,6 +125,7 @@ MISPLACED = [
 
 @pytest.mark.parametrize(("module", "table", "chain", "rule", "wrong", "right"), MISPLACED,
                          ids=[f"{rule.split()[-1]} at {wrong}" for *_others, rule, wrong, _right in MISPLACED])
+@pytest.mark.sampled(every=5)
 def test_misplaced_rule_in_a_shared_chain_is_moved(felix_node: Node, module: ModuleType, table: str, chain: str,
                                                    rule: str, wrong: int, right: int) -> None:
     before = everything(felix_node)
@@ -145,6 +148,7 @@ COPIES = [
 
 @pytest.mark.parametrize(("module", "table", "chain", "rule", "place"), COPIES,
                          ids=[f"{rule.split()[-1]} at {place}" for *_rest, rule, place in COPIES])
+@pytest.mark.sampled(every=5)
 def test_second_copy_in_a_shared_chain_is_removed(felix_node: Node, module: ModuleType, table: str, chain: str,
                                                   rule: str, place: int) -> None:
     before = everything(felix_node)

@@ -18,6 +18,8 @@ from support.node import LOCK, Node, Result
 from support.programs import running
 from support.shims import Shims
 
+pytestmark = pytest.mark.both_backends
+
 LARGER: dict[str, Any] = {"pools": [{"cidr": f"10.{number}.0.0/16", "masquerade": True} for number in range(1, 6)]}
 #: Changes rules and sets in both families.
 ALL_LARGER: dict[str, Any] = {"pools": [*LARGER["pools"], {"cidr": "2001:db8:5::/64", "masquerade": True}],

@@ -128,6 +128,7 @@ OPTIONS = [*MASQUERADE, *METADATA, *OTHERS]
 
 
 @pytest.mark.parametrize(("module", "arguments", "words"), OPTIONS, ids=ids(OPTIONS))
+@pytest.mark.sampled(every=4)
 def test_invalid_input_is_refused(applied_node: Node, module: ModuleType, arguments: dict[str, Any],
                                   words: list[str]) -> None:
     refused(applied_node, module, arguments, words)

@@ -14,6 +14,8 @@ from support.calico import FLOATING, LOOPS, MASQ, MODULES, apply, changed, four_
 from support.node import Node
 from support.shims import Shims
 
+pytestmark = pytest.mark.both_backends
+
 PLACES = [(floating_ip, "nat", "PREROUTING"), (floating_ip, "nat", "OUTPUT"),
           (service_loop_block, "filter", "FORWARD")]
 JUMP = {
@@ -59,6 +61,7 @@ def assert_unchanged(one: Node, module: ModuleType, **options: Any) -> None:
 
 
 @pytest.mark.parametrize(("module", "table", "chain"), PLACES, ids=[chain for *_rest, chain in PLACES])
+@pytest.mark.sampled(every=3)
 def test_appended_jump_stays_between_foreign_jumps(kube_node: Node, module: ModuleType, table: str,
                                                    chain: str) -> None:
     first = add_foreign_jump(kube_node, table, chain, "-A")
@@ -71,6 +74,7 @@ def test_appended_jump_stays_between_foreign_jumps(kube_node: Node, module: Modu
 
 
 @pytest.mark.parametrize(("module", "table", "chain"), PLACES, ids=[chain for *_rest, chain in PLACES])
+@pytest.mark.sampled(every=3)
 def test_inserted_jump_stands_at_the_head(kube_node: Node, module: ModuleType, table: str, chain: str) -> None:
     foreign = add_foreign_jump(kube_node, table, chain, "-A")
     four_ways(kube_node, module, **MODULES[module], backend=kube_node.backend)
@@ -86,6 +90,7 @@ def test_inserted_jump_stands_at_the_head(kube_node: Node, module: ModuleType, t
 
 @pytest.mark.parametrize("insert_mode", ["insert", "append"])
 @pytest.mark.parametrize("module", [calico_masq, floating_ip], ids=["calico_masq", "floating_ip"])
+@pytest.mark.sampled(every=4)
 def test_f032_jump_in_postrouting_is_always_last(kube_node: Node, module: ModuleType, insert_mode: str) -> None:
     first = add_foreign_jump(kube_node, "nat", "POSTROUTING", "-A")
     prepare(kube_node, module, **MODULES[module], insert_mode=insert_mode)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from typing import Any
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
 from support.builders import endpoint_slice, service
 from support.calico import MASQ, apply, four_ways, members, prepare, remove_link_local_addresses, rules, sets
@@ -33,6 +34,7 @@ FOUR = pool("a", "10.0.0.0/16", True)
 SIX = pool("six", "2001:db8:1::/64", False)
 
 
+@pytest.mark.both_backends
 def test_f076_marks_have_masks_without_kube_proxys_bit(kube_node: Node) -> None:
     remove_link_local_addresses(kube_node)
     kube_node.module(services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5")], backend=kube_node.backend)
@@ -64,6 +66,7 @@ def test_f092_disabled_pool_with_nat_is_masqueraded(kube_node: Node) -> None:
     assert len(outgoing(kube_node)) == 1
 
 
+@pytest.mark.both_backends
 def test_f093_each_family_has_one_rule_for_all_its_pools(kube_node: Node) -> None:
     run(kube_node, FOUR, SIX)
     one_pool = outgoing(kube_node)

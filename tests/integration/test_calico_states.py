@@ -105,6 +105,7 @@ def test_empty_node_has_nothing_to_gather_or_remove(kube_node: Node) -> None:
 
 
 @pytest.mark.parametrize("module", ALL_ARGUMENTS, ids=module_name)
+@pytest.mark.sampled(every=4)
 def test_run_for_one_family_keeps_the_other(kube_node: Node, module: ModuleType) -> None:
     four_ways(kube_node, module, **ALL_ARGUMENTS[module], families=["ipv6"], backend=kube_node.backend)
     assert "cali" not in kube_node.save("ipv4")

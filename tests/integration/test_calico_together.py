@@ -65,7 +65,9 @@ def test_modules_in_any_order_give_the_same_state(backend: str, modules: Sequenc
     assert "cali-" in states[0]["ipv4"]
 
 
+@pytest.mark.both_backends
 @pytest.mark.parametrize("removed", MODULES, ids=lambda module: module_names([module]))
+@pytest.mark.sampled(every=12)
 def test_removal_of_one_module_keeps_the_others(kube_node: Node, removed: ModuleType) -> None:
     remove_link_local_addresses(kube_node)
     others = [module for module in MODULES if module is not removed]
@@ -80,7 +82,7 @@ def test_removal_of_one_module_keeps_the_others(kube_node: Node, removed: Module
 
 
 @pytest.mark.parametrize("order", list(itertools.permutations(SHARING)), ids=module_names)
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=8)
 def test_shared_chain_and_its_jump_exist_while_a_module_has_rules_in_it(kube_node: Node,
                                                                         order: Sequence[ModuleType]) -> None:
     before = foreign.load_foreign(kube_node)
@@ -138,7 +140,7 @@ def test_upgrade_of_calico_renames_the_set_of_all_pools(kube_node: Node) -> None
                                    (floating_ip, kube_nat_chains, calico_masq, service_loop_block)],
                          ids=["services first", "services last", "services between"])
 @pytest.mark.parametrize("insert_mode", ["insert", "append"])
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=8)
 def test_services_and_calico_converge_in_any_order(kube_node: Node, order: Sequence[ModuleType],
                                                    insert_mode: str) -> None:
     calico = {"insert_mode": insert_mode, "backend": kube_node.backend}
@@ -165,6 +167,7 @@ def targets(one: Node, table: str, chain: str) -> list[str]:
 
 
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
+@pytest.mark.sampled(every=2)
 def test_services_beside_felix_keep_its_rules(kube_node: Node, mode: str) -> None:
     remove_link_local_addresses(kube_node)
     load_felix(kube_node)

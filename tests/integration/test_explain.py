@@ -158,7 +158,6 @@ def test_a_probe_uses_only_pods_of_its_node(hosts: Hosts) -> None:
     assert hosts["node1"].run_module(connection_probe, {**options, "port": 0})["msg"].startswith("port: 0 is not")
 
 
-@pytest.mark.slow
 def test_the_playbook_with_live_unreachable_and_saved_nodes(hosts: Hosts, tmp_path: Path) -> None:
     nodes = {f"host{number}": hosts[f"node{number}"] for number in NUMBERS}
     write_inventory(tmp_path, nodes, node_name="node{{ inventory_hostname[-1] }}", ansible_become=False,

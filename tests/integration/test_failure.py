@@ -21,6 +21,8 @@ from support.node import Node
 from support.programs import running
 from support.shims import Shims
 
+pytestmark = pytest.mark.both_backends
+
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
 LARGER = {"services": [service(), service(name="new", clusterIP="10.96.0.11"),
                        service(name="idle", clusterIP="10.96.0.12")],

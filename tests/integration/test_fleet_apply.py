@@ -165,7 +165,6 @@ def test_a_node_that_is_not_in_the_plan_stops_apply_before_it_writes(fleet: Flee
     fleet.playbook("apply", "--limit", "node1", **PLAN).ok()
 
 
-@pytest.mark.slow
 def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> None:
     before = foreign(fleet)
     probe = {"name": "never", "command": ["false"], "retries": 1, "delay": 0}

@@ -87,7 +87,7 @@ def test_f077_flows_without_an_endpoint_are_deleted_when_the_first_one_is_added(
 @pytest.mark.parametrize(("proxy_node", "layout"), [("nft", "1.24"), ("nft", "1.30"), ("nft", "1.36"),
                                                     ("legacy", "1.36"), ("nftables mode", "1.36")],
                          indirect=["proxy_node"])
-@pytest.mark.sampled(every=5)
+@pytest.mark.sampled(every=3)
 def test_f078_no_flow_remains_if_the_last_pod_or_the_service_is_deleted(proxy_node: Node, after: str,
                                                                         layout: str) -> None:
     options = {**proxy_node.options, "layout": layout}
@@ -104,6 +104,7 @@ def test_f078_no_flow_remains_if_the_last_pod_or_the_service_is_deleted(proxy_no
                          str(proxy_node.rules()))
 
 
+@pytest.mark.sampled(every=2)
 def test_f080_a_run_without_changes_deletes_no_flows(dns_node: Node) -> None:
     flow(dns_node, "10.96.0.10", "10.244.9.9:5353")
     result = dns_node.module(**dns("10.244.1.5", "10.244.2.5"))
@@ -121,6 +122,7 @@ def test_f080_flows_of_foreign_frontends_are_not_deleted(dns_node: Node) -> None
     assert len(flows(dns_node)) == len(foreign)
 
 
+@pytest.mark.sampled(every=2)
 def test_f081_ipv6_flows_are_deleted(proxy_node: Node) -> None:
     def six(*pods: str) -> dict[str, Any]:
         return {"services": [service(name="dns", ports=DNS[:1], clusterIP="fd00:96::10", clusterIPs=["fd00:96::10"],
@@ -134,6 +136,7 @@ def test_f081_ipv6_flows_are_deleted(proxy_node: Node) -> None:
     assert flows(proxy_node) == ["fd00:96::10:53 > 2001:db8:9::6"]
 
 
+@pytest.mark.sampled(every=2)
 def test_conntrack_cleanup_can_be_disabled(dns_node: Node) -> None:
     flow(dns_node, "10.96.0.10", "10.244.1.5:5353")
     result = dns_node.module(**dns("10.244.2.5"), conntrack_cleanup=False)
@@ -154,6 +157,7 @@ def _fail(*_arguments: object) -> list[Any]:
     raise NetfilterError("failed")
 
 
+@pytest.mark.sampled(every=2)
 def test_flows_to_a_terminating_pod_stay_until_it_is_gone(dns_node: Node) -> None:
     for destination, port in (("10.96.0.10", 53), ("192.0.2.11", 30053)):
         flow(dns_node, destination, "10.244.1.5:5353", port)
@@ -174,6 +178,7 @@ def test_flows_to_a_terminating_pod_stay_until_it_is_gone(dns_node: Node) -> Non
 
 
 @pytest.mark.parametrize("next_run", ["the same module", "another module", "heal", "rollback"])
+@pytest.mark.sampled(every=4)
 def test_the_next_run_deletes_the_flows_that_a_killed_run_has_left(agent: Agent, monkeypatch: pytest.MonkeyPatch,
                                                                    next_run: str) -> None:
     """The run is killed after it has written the rules."""
@@ -210,6 +215,7 @@ def network(proxy_node: Node) -> Iterator[PodNetwork]:
         yield one
 
 
+@pytest.mark.slow
 def test_f077_a_client_with_a_fixed_port_reaches_the_new_pod(network: PodNetwork) -> None:
     first, second, _third = network.pods
     network.node.four_ways(**dns(first), **network.node.options)
@@ -232,6 +238,7 @@ def test_f077_a_client_with_a_fixed_port_reaches_the_new_pod(network: PodNetwork
         assert replying_pod() == first
 
 
+@pytest.mark.sampled(every=2)
 def test_node_addresses_are_normalised(proxy_node: Node) -> None:
     arguments = {"node_addresses": ["192.000.002.011", "2001:0DB8::0011"]}
     proxy_node.four_ways(**dns("10.244.1.5", "10.244.2.5"), **arguments, **proxy_node.options)

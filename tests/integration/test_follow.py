@@ -65,6 +65,7 @@ def foreign_rules(agent: Agent) -> dict[str, list[str]]:
     return {family: foreign_part(dump) for family, dump in agent.node.saves().items()}
 
 
+@pytest.mark.both_backends
 def test_rules_follow_each_change(agent: Agent, api: ClusterApi) -> None:
     foreign = foreign_rules(agent)
     with follower(agent) as program:
@@ -159,6 +160,7 @@ def test_without_the_api_the_rules_stay(agent: Agent, api: ClusterApi, tmp_path:
         assert program.process.poll() is None
 
 
+@pytest.mark.slow
 def test_rules_of_an_older_cluster_file_are_corrected(agent: Agent, api: ClusterApi) -> None:
     with follower(agent) as program:
         api.put(endpoint_slice("10.244.9.9", name="s3-a", service_name="s3"))
@@ -170,7 +172,9 @@ def test_rules_of_an_older_cluster_file_are_corrected(agent: Agent, api: Cluster
         program.wait(lambda: rules(agent) == current)
 
 
+@pytest.mark.both_backends
 @pytest.mark.parametrize("damage", ["-F", "-D"])
+@pytest.mark.sampled(every=2)
 def test_flushed_rules_are_restored_with_live_objects(agent: Agent, api: ClusterApi, damage: str) -> None:
     with follower(agent) as program:
         api.put(endpoint_slice("10.244.9.9", name="s3-a", service_name="s3"))
@@ -186,6 +190,8 @@ def test_flushed_rules_are_restored_with_live_objects(agent: Agent, api: Cluster
         program.wait(lambda: rules(agent) == state)
 
 
+@pytest.mark.both_backends
+@pytest.mark.slow
 def test_rules_that_were_flushed_just_before_an_update_are_restored(agent: Agent, api: ClusterApi) -> None:
     with follower(agent) as program:
         api.put(endpoint_slice("10.244.9.9", name="s3-a", service_name="s3"))
@@ -197,6 +203,7 @@ def test_rules_that_were_flushed_just_before_an_update_are_restored(agent: Agent
         program.wait_until_current(api)
 
 
+@pytest.mark.both_backends
 def test_a_flush_during_an_update_is_repaired(agent, api, shims, monkeypatch):
     flush = f"{agent.node.tool('ipv6')} -w -t nat -F KUBE-SERVICES"
     for tool in ("iptables-restore", agent.node.tool("ipv4", "-restore")):
@@ -210,6 +217,7 @@ def test_a_flush_during_an_update_is_repaired(agent, api, shims, monkeypatch):
         program.wait_until_current(api)
 
 
+@pytest.mark.slow
 def test_the_program_waits_while_another_run_guards_the_node(agent: Agent, api: ClusterApi) -> None:
     with follower(agent) as program:
         program.wait_for_update()
@@ -224,6 +232,7 @@ def test_the_program_waits_while_another_run_guards_the_node(agent: Agent, api: 
         program.wait_for_log("kube_nat_chains: updated again")
 
 
+@pytest.mark.both_backends
 @pytest.mark.slow
 @pytest.mark.parametrize("part", range(4))
 def test_a_killed_program_leaves_old_or_new_rules(agent: Agent, api: ClusterApi, part: int) -> None:
@@ -243,6 +252,7 @@ def test_a_killed_program_leaves_old_or_new_rules(agent: Agent, api: ClusterApi,
     assert rules(agent) == old
 
 
+@pytest.mark.slow
 def test_a_load_balancer_sees_whether_the_node_has_endpoints(nft_agent: Agent, tmp_path: Path) -> None:
     agent = nft_agent
     balancer = service(name="lb", clusterIP="10.96.0.40", lb=["203.0.113.1"], externalTrafficPolicy="Local",
@@ -285,6 +295,7 @@ def test_a_load_balancer_sees_whether_the_node_has_endpoints(nft_agent: Agent, t
         program.wait(lambda: agent.node.status("curl", "-s", "http://192.0.2.11:32100/") != 0)
 
 
+@pytest.mark.slow
 def test_only_one_program_follows_the_cluster(nft_agent: Agent, tmp_path: Path) -> None:
     done = nft_agent.run("follow")
     assert done.returncode == 1
@@ -321,6 +332,7 @@ def test_a_module_waits_for_all_its_objects(nft_agent: Agent, tmp_path: Path) ->
     assert rules(nft_agent) == before
 
 
+@pytest.mark.slow
 def test_the_program_ends_when_another_version_is_installed(agent: Agent, api: ClusterApi, tmp_path: Path) -> None:
     with follower(agent) as program:
         program.wait(lambda: agent.status()["follow"])
@@ -348,6 +360,7 @@ def test_systemd_learns_that_the_program_works(agent: Agent, api: ClusterApi, tm
                     systemd.recv(100)
 
 
+@pytest.mark.slow
 def test_the_rules_follow_the_cluster_if_the_disk_is_full(agent: Agent, api: ClusterApi) -> None:
     files = agent.files()
     subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1m,mode=700", "tmpfs", agent.folder], check=True)

@@ -22,6 +22,8 @@ from support.follower import followed_cluster, follower
 from support.node import enter_namespace
 from support.waiting import wait_until
 
+pytestmark = pytest.mark.slow
+
 SERVICES = "/api/v1/services"
 CLUSTER = [kubernetes_node("node-1"), *(item for number in range(8) for item in (
     service(name=f"s{number}", clusterIP=f"10.96.1.{number + 1}"),
@@ -39,7 +41,6 @@ def test_another_server_and_another_token_are_used(nft_agent: Agent, tmp_path: P
             program.wait_until_current(one)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(("options", "works"), [
     ({"token_file": "", "certificate_file": "client.crt", "key_file": "client.key"}, True),
     ({"server_name": "kubernetes"}, True),

@@ -13,6 +13,8 @@ from support.foreign import foreign_part, load_foreign
 from support.node import Node
 from support.shims import Shims
 
+pytestmark = pytest.mark.both_backends
+
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.2.5")]}
 
 

@@ -22,6 +22,7 @@ from support.node import Node, node
 from support.waiting import wait_until
 
 
+@pytest.mark.both_backends
 def test_a_confirmed_run_can_still_be_rolled_back(agent: Agent) -> None:
     old = old_state(agent)
     configurations = agent.files()
@@ -54,6 +55,7 @@ def test_a_confirmed_run_can_still_be_rolled_back(agent: Agent) -> None:
     assert not agent.guard("rolled_back")["changed"]
 
 
+@pytest.mark.both_backends
 def test_an_armed_run_can_be_rolled_back_by_hand(agent: Agent) -> None:
     old = old_state(agent)
     configurations = agent.files()
@@ -163,6 +165,7 @@ def test_a_node_rolls_back_if_one_of_the_waiting_processes_is_killed(nft_agent: 
     assert everything(nft_agent.node) == old
 
 
+@pytest.mark.both_backends
 def test_a_rollback_of_the_first_run_removes_everything(agent: Agent) -> None:
     foreign = load_foreign(agent.node)
     before = everything(agent.node)
@@ -219,6 +222,7 @@ def test_a_guard_refuses_all_other_runs(agent: Agent) -> None:
 
 
 @pytest.mark.parametrize("by", ["next run", "heal"])
+@pytest.mark.sampled(every=2)
 def test_an_expired_guard_without_a_timer_is_rolled_back(agent: Agent, by: str) -> None:
     old = old_state(agent)
     agent.armed()
@@ -257,6 +261,7 @@ def test_a_run_without_changes_keeps_the_previous_snapshot(agent: Agent) -> None
     assert everything(agent.node) == old
 
 
+@pytest.mark.both_backends
 def test_a_flush_while_armed_is_rolled_back_and_not_healed(agent: Agent) -> None:
     old = old_state(agent)
     agent.armed()
@@ -347,6 +352,7 @@ def test_a_rollback_returns_rules_to_their_old_backend(tmp_path: Any) -> None:
             agent.kill_timer()
 
 
+@pytest.mark.both_backends
 def test_a_rollback_keeps_the_chains_of_a_kubelet(kube_node: Node, agent: Agent) -> None:
     for family in ("ipv4", "ipv6"):
         kube_node.load(family, "*mangle\n:KUBE-KUBELET-CANARY - [0:0]\n:KUBE-IPTABLES-HINT - [0:0]\nCOMMIT\n"

@@ -89,6 +89,7 @@ def assert_no_guard_files(agent: Agent) -> None:
         "guard/last.json"}
 
 
+@pytest.mark.both_backends
 @pytest.mark.parametrize("part", range(8))
 @pytest.mark.sampled(every=5)
 def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, part: int) -> None:
@@ -104,8 +105,9 @@ def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, part: int)
     agent.wait_until_disarmed()
 
 
+@pytest.mark.both_backends
 @pytest.mark.parametrize("part", range(8))
-@pytest.mark.sampled(every=5)
+@pytest.mark.sampled(every=99)
 def test_a_killed_rollback_is_repeated_by_the_next_program(agent: Agent, part: int) -> None:
     """Kill the timer first, then the whole process group of the rollback."""
     old = prepare(agent)
@@ -153,7 +155,7 @@ def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent,
 
 
 @pytest.mark.parametrize("part", range(6))
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=99)
 def test_a_killed_confirmation_leaves_one_complete_state(nft_agent: Agent, part: int) -> None:
     agent = nft_agent
     old = prepare(agent)
@@ -259,6 +261,7 @@ def test_a_confirmation_that_was_killed_before_any_step_is_finished(
         assert everything(agent.node) == new
 
 
+@pytest.mark.slow
 def test_arming_that_was_killed_before_any_step_leaves_no_guard_or_a_complete_one(
         nft_agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
     from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import rollback, timer

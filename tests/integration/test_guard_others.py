@@ -17,6 +17,8 @@ from support.flows import flows, make_flow
 from support.guarded import NEW, OLD, OTHER_FLOATING, new_state, old_state, run
 from support.shims import Shims
 
+pytestmark = pytest.mark.both_backends
+
 
 def test_a_rollback_deletes_stale_flows(agent: Agent) -> None:
     def dns(*pods: str) -> dict[str, Any]:

@@ -14,6 +14,8 @@ from support.builders import endpoint_slice, service
 from support.node import Node
 from support.playbooks import PlaybookRun, changed, run_plays
 
+pytestmark = pytest.mark.slow
+
 COLLECTION = "metal.nodenet."
 CLUSTER: dict[str, Any] = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
 
@@ -29,7 +31,6 @@ def task(module: str, **arguments: Any) -> dict[str, Any]:
     return {COLLECTION + module: arguments}
 
 
-@pytest.mark.slow
 def test_the_node_agent_is_sent_once(nft_agent: Agent, tmp_path: Path) -> None:
     tasks = [task("node_agent", state_dir=str(nft_agent.folder))]
     assert changed(play(nft_agent.node, tmp_path, tasks, "--check")) == {"node-1": 1}
@@ -56,7 +57,6 @@ def test_one_play_arms_a_guard_and_the_next_one_confirms_it(nft_agent: Agent, tm
     assert nft_agent.status()["last"]["outcome"] == "confirmed"
 
 
-@pytest.mark.slow
 def test_a_node_rolls_back_without_the_controller(nft_agent: Agent, tmp_path: Path) -> None:
     before = nft_agent.node.saves()
     state_dir = {"state_dir": str(nft_agent.folder)}

@@ -76,6 +76,7 @@ DAMAGE: dict[str, Callable[[Node], None]] = {
 }
 
 
+@pytest.mark.both_backends
 @pytest.mark.parametrize("damage", DAMAGE)
 @pytest.mark.sampled(every=3)
 def test_heal_restores_what_was_flushed_and_keeps_foreign_rules(agent: Agent, damage: str) -> None:
@@ -116,6 +117,7 @@ def test_all_rules_are_restored_if_markers_cannot_be_stored(agent: Agent) -> Non
     assert agent.ok("heal") == ""
 
 
+@pytest.mark.both_backends
 def test_heal_on_a_complete_node_needs_no_save_and_no_restore(agent: Agent, shims: Shims) -> None:
     apply_all(agent)
     before, files = everything(agent.node), agent.files()
@@ -133,6 +135,7 @@ def test_heal_on_a_complete_node_needs_no_save_and_no_restore(agent: Agent, shim
     assert shims.log("log")
 
 
+@pytest.mark.both_backends
 @pytest.mark.parametrize("how", ["restore", "heal"])
 def test_a_rebooted_node_is_restored(agent: Agent, how: str) -> None:
     apply_all(agent)

@@ -9,6 +9,8 @@ import pytest
 from support.builders import endpoint_slice, service
 from support.node import Node
 
+pytestmark = pytest.mark.both_backends
+
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
 JUMP = '-A PREROUTING -m comment --comment "kubernetes service portals" -j KUBE-SERVICES'
 HOSTPORTS = "-A PREROUTING -m addrtype --dst-type LOCAL -j KUBE-HOSTPORTS"

@@ -11,6 +11,8 @@ import pytest
 from support.builders import endpoint_slice, port_chain, service
 from support.node import Node
 
+pytestmark = pytest.mark.both_backends
+
 UNUSED = """*nat
 :KUBE-SVC-OLD - [0:0]
 :KUBE-SEP-OLD - [0:0]

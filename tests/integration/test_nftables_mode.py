@@ -177,6 +177,7 @@ def test_the_table_follows_the_cluster(nft_agent: Agent, tmp_path: Path) -> None
             program.wait_until_current(api)
 
 
+@pytest.mark.slow
 def test_a_large_table_is_read_again_only_if_another_program_has_changed_rules(nft_node: Node, shims: Shims) -> None:
     def arguments(pod: str) -> dict[str, Any]:
         numbers = range(1001)

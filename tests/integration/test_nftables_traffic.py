@@ -42,6 +42,7 @@ def _traffic(result: Result) -> dict[str, Any]:
     (_BOTH, {"type": "LoadBalancer", "lb": ["198.51.100.5"], "loadBalancerSourceRanges": ["203.0.113.0/24"]},
      {"dropped": 1, "delivered": 1}),
 ], ids=["fewer-endpoints", "no-endpoints", "policy-local", "external-ip", "source-ranges"])
+@pytest.mark.sampled(every=5)
 def test_both_modes_tell_the_same(nft_node: Node, pods: list[Any], spec: dict[str, Any],
                                   effects: dict[str, int]) -> None:
     found = {}

@@ -65,6 +65,7 @@ def _one(nft_agent: Agent, tmp_path: Path) -> Recorded:
     (_UPGRADED, "v1.34.3", "1.34"), (_UPGRADED, "v1.33.4", "1.35"),
     (_OLD.replace("ip saddr != 10.244.0.0/16", 'iif != "eth9"'), "v1.33.4", "1.33.0-5"),
 ], ids=["old", "newer-kubelet", "no-kubelet", "upgraded", "older-kubelet", "iif"])
+@pytest.mark.sampled(every=3)
 def test_a_healthy_table_does_not_differ(one: Recorded, table: str, kubelet: str, layout: str) -> None:
     one.nft(table)
     one.objects[0]["status"]["nodeInfo"]["kubeletVersion"] = kubelet
@@ -182,6 +183,7 @@ def test_a_running_proxy_may_lack_the_rule(one: Recorded, tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("status", [200, 403, 404])
+@pytest.mark.sampled(every=3)
 def test_service_cidrs_are_followed_if_possible(one: Recorded, nft_agent: Agent, tmp_path: Path, status: int) -> None:
     one.objects.append(_service_cidr("10.96.0.0/16"))
     one.run(mode="nftables", **nft_agent.options)

@@ -15,6 +15,8 @@ from support.node import Node
 from support.pod_network import PodNetwork
 from support.traffic import ContinuousClient, run_server
 
+pytestmark = pytest.mark.both_backends
+
 _OTHERS = 600
 
 
@@ -28,6 +30,7 @@ def _cluster(pods: list[str], others: int, generation: int = 1) -> dict[str, Any
     return {"services": services, "endpoint_slices": slices}
 
 
+@pytest.mark.sampled(every=2)
 def test_no_connection_fails_while_many_other_services_change(proxy_node: Node) -> None:
     one = proxy_node
     # In iptables mode, endpoints have chains of their own.

@@ -14,6 +14,8 @@ from support.node import Node
 from support.pod_network import PodNetwork
 from support.traffic import REFUSED, Reply, replying_server, request, run_server
 
+pytestmark = pytest.mark.both_backends
+
 CLIENT, NODE, NODE_PORT = "192.0.2.99", "192.0.2.11", 30080
 LOCAL, REMOTE = endpoint("10.244.1.5", node="node1"), endpoint("10.244.2.5", node="node2")
 
@@ -80,6 +82,7 @@ def test_source_ranges(network: PodNetwork) -> None:
         assert replying_server(network.client, "tcp", "198.51.100.5", 80) == expected
 
 
+@pytest.mark.sampled(every=2)
 def test_session_affinity_and_balancing(network: PodNetwork) -> None:
     apply(network, LOCAL, REMOTE)
     assert {replying_server(network.client, "tcp", NODE, NODE_PORT) for _try in range(24)} == {"pod0", "pod1"}

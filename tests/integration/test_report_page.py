@@ -22,6 +22,8 @@ from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, expect, sync_playwright
 from support.reports import build_result, build_service, record
 
+pytestmark = pytest.mark.slow
+
 WEB = build_service("default/web:http", "10.96.0.80:80", ["10.1.0.1:80", "10.1.0.2:80"], ["10.1.0.2:80", "10.1.0.3:80"])
 GONE = build_service("shop/cart:http", "10.96.0.9:80", ["10.1.0.5:80"], [])
 SCRIPT = "<script>document.title='attacked'</script>"
@@ -168,7 +170,6 @@ def test_a_cause_has_its_services_and_its_fix(show: OpenPage) -> None:
 
 @pytest.mark.parametrize("scheme", ["light", "dark"])
 @pytest.mark.parametrize("content", [plan, audit])
-@pytest.mark.sampled(every=4)
 def test_the_page_is_accessible(show: OpenPage, results: Path, content: Callable[[Path], str], scheme: str) -> None:
     page = show(content(results), color_scheme=scheme, viewport={"width": 400, "height": 800})
     page.get_by_role("button", name="Unfold all").click()

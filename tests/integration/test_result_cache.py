@@ -54,6 +54,7 @@ def is_cached(result: dict[str, Any]) -> bool:
     return "render" not in result["timings"]
 
 
+@pytest.mark.both_backends
 @pytest.mark.parametrize("check", [True, False])
 def test_a_run_after_a_change_returns_what_a_new_comparison_would(kube_node: Node, folder: str, check: bool) -> None:
     # A foreign rule gives a note.
@@ -82,6 +83,7 @@ def _address(node: Node) -> None:
     node.add_interface("eth9", ["192.0.2.77/24"])
 
 
+@pytest.mark.both_backends
 @pytest.mark.parametrize(("happens", "changed"), [(_flush, True), (_foreign, False), (_address, False)])
 def test_changes_on_the_node_invalidate_the_cache(kube_node: Node, folder: str, happens: Callable[[Node], None],
                                                   changed: bool) -> None:
@@ -100,6 +102,7 @@ def test_changes_on_the_node_invalidate_the_cache(kube_node: Node, folder: str, 
     {"services": CLUSTER["services"][:1], "endpoint_slices": CLUSTER["endpoint_slices"][:1]},
     {"node_name": "another"}, {"state": "absent"},
 ], ids=str)
+@pytest.mark.sampled(every=3)
 def test_other_options_invalidate_the_cache(kube_node: Node, folder: str, other: dict[str, Any]) -> None:
     apply_and_check(kube_node, folder, **CLUSTER)
     asked = {**CLUSTER, **other}

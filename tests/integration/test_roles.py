@@ -21,6 +21,8 @@ from support.fleet import TOP, Fleet
 from support.node import Node
 from support.shims import Shims
 
+pytestmark = pytest.mark.slow
+
 FORWARD = "net.ipv4.ip_forward"
 LOCALNET = "net.ipv4.conf.all.route_localnet"
 DISABLED = dict.fromkeys(["prerequisites_install", "prerequisites_br_netfilter", "prerequisites_ip_forward",
@@ -40,7 +42,6 @@ def sysctl(one: Node, name: str) -> str:
 
 # ---- prerequisites ----
 
-@pytest.mark.slow
 def test_prerequisites_set_and_keep_the_sysctls(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     for name in (FORWARD, LOCALNET):
@@ -61,7 +62,6 @@ def test_prerequisites_set_and_keep_the_sysctls(fleet: Fleet) -> None:
         assert "bridge" not in kept
 
 
-@pytest.mark.slow
 def test_prerequisites_set_route_localnet_only_if_node_ports_need_it(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     one.exec("sysctl", "-q", "-w", f"{LOCALNET}=0")
@@ -86,7 +86,6 @@ def in_mounts(folder: Path, *commands: str) -> dict[str, str]:
     return {"ansible_python_interpreter": str(python)}
 
 
-@pytest.mark.slow
 def test_prerequisites_accept_read_only_sysctls_with_the_right_values(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     one.exec("sysctl", "-q", "-w", f"{FORWARD}=1", f"{LOCALNET}=0")
@@ -112,7 +111,6 @@ module.exit_json(changed=True, msg="installs " + " ".join(module.params["name"])
     ("Debian", "13", "does not know which packages of Debian (family Debian) contain xt_comment.ko"),
     ("Alpine", "3.22", "of Alpine (family Alpine) contain ipset, xt_comment.ko. Set their names in"),
 ])
-@pytest.mark.sampled(every=3)
 def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, version: str, result: str) -> None:
     """The node lacks ipset. Its kernel has modules, but not those of iptables."""
     folder = fleet.folder
@@ -130,7 +128,6 @@ def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, ve
     assert result in done.flat, done.text
 
 
-@pytest.mark.slow
 def test_nftables_mode_needs_nft_and_no_iptables(fleet: Fleet) -> None:
     def without(*tools: str) -> dict[str, str]:
         return in_mounts(fleet.folder, *(f"mount --bind /dev/null /usr/sbin/{name}"
@@ -172,7 +169,6 @@ is-enabled) echo enabled ;;
 esac"""
 
 
-@pytest.mark.slow
 def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
         fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
     shims = Shims(fleet.folder / "shims")
@@ -266,7 +262,6 @@ def _constant(path: Path, name: str) -> dict[str, Any]:
     raise AssertionError(f"{path} has no {name}")
 
 
-@pytest.mark.slow
 def test_kube_nat_and_calico_nat_apply_check_and_remove(fleet: Fleet) -> None:
     one = fleet.nodes["node-1"]
     kube = {"kube_nat_services": [service()], "kube_nat_endpoint_slices": [endpoint_slice("10.244.1.5")],
@@ -288,7 +283,6 @@ def test_kube_nat_and_calico_nat_apply_check_and_remove(fleet: Fleet) -> None:
     assert "cali-" not in left
 
 
-@pytest.mark.slow
 def test_calico_nat_runs_only_enabled_modules(fleet: Fleet) -> None:
     off = {"calico_nat_floating_ip": False, "calico_nat_host_ips": False, "calico_nat_masq": False}
     fleet.role("calico_nat", **off, calico_nat_service_loop_block_cidrs=["10.96.0.0/12"]).ok()
@@ -301,7 +295,6 @@ def test_the_error_for_an_invalid_value_names_the_variable(fleet: Fleet) -> None
     fleet.role("kube_nat", kube_nat_layout="1.23", kube_nat_services=[service()]).failed("kube_nat_layout", "1.23")
 
 
-@pytest.mark.slow
 def test_errors_and_warnings_of_the_node_name_the_variable(fleet: Fleet, tmp_path: Path) -> None:
     (tmp_path / "c.json").write_text(json.dumps({"kind": "List", "items": [service(), endpoint_slice("10.0.0.1")]}))
     invalid = {"kube_nat_cluster": "c.json", "kube_nat_detect_local": {"mode": "cluster_cidr", "cidrs": ["x"]}}

@@ -227,6 +227,7 @@ def test_the_playbook_audits_nodes_of_several_versions_without_options(tmp_path:
     verify(tmp_path).failed("Drift on: node3. Could not be checked: node1", "node1.iptables-save does not exist")
 
 
+@pytest.mark.slow
 def test_the_playbook_audits_calico(nft_node: Node, bundle: Bundle) -> None:
     pool = {"apiVersion": "projectcalico.org/v3", "kind": "IPPool", "metadata": {"name": "pods"},
             "spec": {"cidr": "10.244.0.0/16", "natOutgoing": True}}

@@ -14,6 +14,8 @@ from support.builders import endpoint_slice, port_chain, service
 from support.node import Node
 from support.shims import Shims
 
+pytestmark = pytest.mark.both_backends
+
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.2.5")]}
 
 
@@ -96,6 +98,7 @@ REFUSED: list[tuple[dict[str, Any], list[str]]] = [
 
 
 @pytest.mark.parametrize(("arguments", "words"), REFUSED, ids=[" ".join(words)[:40] for _arguments, words in REFUSED])
+@pytest.mark.sampled(every=3)
 def test_invalid_options_are_named_and_nothing_is_written(nft_node: Node, arguments: dict[str, Any],
                                                           words: list[str]) -> None:
     nft_node.module(**CLUSTER)
@@ -129,6 +132,7 @@ def test_node_name_defaults_to_the_host_name(nft_node: Node) -> None:
     assert port_chain("SVL") in nft_node.save("ipv4")
 
 
+@pytest.mark.slow
 def test_a_large_change_is_split_into_several_restores(kube_node: Node, shims: Shims,
                                                        monkeypatch: pytest.MonkeyPatch) -> None:
     """The result is the same as with a single restore."""
@@ -155,6 +159,7 @@ def test_a_large_change_is_split_into_several_restores(kube_node: Node, shims: S
     assert ours("".join(kube_node.saves().values())) == []
 
 
+@pytest.mark.slow
 def test_f074_editing_a_long_chain_gives_the_same_order_as_a_new_chain(kube_node: Node) -> None:
     """If two services have the same address, the first rule wins. So the order must be the same on all nodes."""
     def cluster(numbers: list[int]) -> dict[str, Any]:

@@ -28,7 +28,6 @@ def test_a_few_rounds(proxy, tmp_path):
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("proxy", PROXIES)
-@pytest.mark.exhaustive
 def test_a_third_of_1000_rounds(proxy, tmp_path):
     outcomes = outcomes_of(proxy, range(list(PROXIES).index(proxy), 1000, len(PROXIES)), tmp_path)
     certain = [one for one in outcomes if one.is_certain]

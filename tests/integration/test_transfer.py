@@ -19,6 +19,8 @@ from support.builders import endpoint_slice, service
 from support.node import Node, node
 from support.playbooks import PlaybookRun, changed, failure, run_plays, state_dir
 
+pytestmark = pytest.mark.slow
+
 MODULE = "metal.nodenet.kube_nat_chains"
 
 
@@ -61,7 +63,6 @@ def test_a_second_run_sends_nothing(nft_node: Node, tmp_path: Path) -> None:
     assert (copy.stat().st_ino, copy.stat().st_mtime_ns) == (before.st_ino, before.st_mtime_ns)
 
 
-@pytest.mark.slow
 def test_order_and_unused_fields_do_not_matter(nft_node: Node, tmp_path: Path) -> None:
     write_cluster(tmp_path)
     changed(run(tmp_path, {"node-1": nft_node}))
@@ -86,7 +87,6 @@ def test_check_mode_sends_the_file(nft_node: Node, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("damage", [b"", b"\x1f\x8bhalf of it", None], ids=["empty", "broken", "flipped"])
-@pytest.mark.sampled(every=3)
 def test_a_damaged_copy_is_replaced(nft_node: Node, tmp_path: Path, damage: bytes | None) -> None:
     write_cluster(tmp_path)
     changed(run(tmp_path, {"node-1": nft_node}))
@@ -98,7 +98,6 @@ def test_a_damaged_copy_is_replaced(nft_node: Node, tmp_path: Path, damage: byte
     assert copy.read_bytes() == right
 
 
-@pytest.mark.slow
 def test_old_files_are_removed_unless_a_saved_configuration_uses_them(nft_node: Node, tmp_path: Path) -> None:
     names = []
     for last in range(1, 6):
@@ -112,7 +111,6 @@ def test_old_files_are_removed_unless_a_saved_configuration_uses_them(nft_node: 
     assert [path.name for path in copies(tmp_path)] == [names[0], names[3], names[4]]
 
 
-@pytest.mark.slow
 def test_forks_reduce_the_file_once(tmp_path: Path) -> None:
     with ExitStack() as stack:
         nodes = {f"node-{number}": stack.enter_context(node("nft")) for number in range(1, 5)}
@@ -156,7 +154,6 @@ def test_paths_are_quoted_for_the_shell(nft_node: Node, tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("state", ["absent", "gathered"])
-@pytest.mark.sampled(every=2)
 def test_states_that_need_no_cluster_file_do_not_send_it(nft_node: Node, tmp_path: Path, state: str) -> None:
     done = run(tmp_path, {"node-1": nft_node}, arguments={"state": state, "cluster": "not-there.json"})
     assert (changed(done), transfers(done)) == ({"node-1": 0}, (0, 0, 0))

@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
 # Runs checks and tests in sections, and stops at the first section that fails.
 #
-#   check.sh lint    all static checks
-#   check.sh demo    the demo
-#   check.sh test    the fast static checks, all tests that are not marked as slow, the demo, and one scenario
-#   check.sh slow    the other static checks, and the tests that are marked as slow, or as the variable SLOW says
+#   check.sh lint          all static checks
+#   check.sh demo          the demo
+#   check.sh test          the fast static checks, and all tests that are not marked as slow
+#   check.sh slow [PART]   the demo with the built collection, and the slow tests, or a part of them such as 2/3
 #
 # The Makefile runs this script. It sets PATH, VENV and ANSIBLE_COLLECTIONS_PATH, and runs setup.sh first.
 set -euo pipefail
@@ -14,18 +14,10 @@ top=$(cd "$(dirname "$0")/../.." && pwd -P)
 : "${VENV:?use make}" "${ANSIBLE_COLLECTIONS_PATH:?use make}"
 cd "$top"
 
-current=start
+# shellcheck source=tests/tools/sections.sh
+. tests/tools/sections.sh
 work=$(mktemp -d)
-section() {
-    current=$1
-    printf '\n=== %d:%02d  %s\n' $((SECONDS / 60)) $((SECONDS % 60)) "$current"
-}
-on_exit() {
-    local code=$?
-    rm -rf "$work"
-    [ "$code" = 0 ] || printf '\n=== FAILED (exit code %s): %s\n' "$code" "$current" >&2
-}
-trap on_exit EXIT
+trap 'end_sections "$?"; rm -rf "$work"' EXIT
 
 if [ "$what" != lint ] && [ "$(id -u)" != 0 ]; then
     printf 'The tests and the demo create network namespaces with iptables rules, which requires root.\n' >&2
@@ -37,8 +29,6 @@ fi
 fast_checks() {
     section 'ruff: style and likely mistakes in Python files'
     ruff check --output-format concise .
-    section 'ansible-test: PEP 8, which also checks the indentation of continuation lines'
-    tests/tools/sanity.sh --test pep8
     section 'mypy: types in plugins/'
     # Check the plugins by their names in the collection, which they use to import each other.
     (cd "$VENV/collections" && MYPYPATH=. mypy --config-file "$top/pyproject.toml" --cache-dir "$top/.mypy_cache" \
@@ -63,6 +53,8 @@ slow_checks() {
         --disallow-unknown-collection-refs --check-extra-docs-refs .
     section 'antsibull-changelog: changelog fragments'
     antsibull-changelog lint
+    section 'mutate.py: the faults of "make mutations" fit the code'
+    python tests/tools/mutate.py --check
 }
 
 # ---- demo ----
@@ -96,9 +88,9 @@ demo() {
 
 # ---- tests ----
 
-# Tests wait for the kernel now and then, so run one more process than there are cores.
+# Tests wait for the kernel now and then, so run more processes than there are cores.
 run_pytest() {
-    pytest -n $(($(nproc) + 1)) --dist worksteal "$@"
+    pytest -n $(($(nproc) + 2)) --dist worksteal --durations 15 "$@"
 }
 
 case $what in
@@ -113,20 +105,15 @@ case $what in
         ;;
     test)
         fast_checks
-        section 'pytest: unit tests'
-        run_pytest -m 'not slow' tests/unit tests/conformance/render
+        section 'pytest: all tests that are not marked as slow'
+        run_pytest -m 'not slow' tests
+        ;;
+    slow)
         section 'the demo, with the built and installed collection'
         install_collection
         as_user demo "$work/user/ansible_collections/metal/nodenet/playbooks" metal.nodenet.demo
-        section 'pytest: all other tests'
-        run_pytest -m 'not slow' --ignore tests/unit --ignore tests/conformance/render tests
-        section 'molecule: the scenario kube_nat on containers'
-        tests/tools/molecule.sh kube_nat
-        ;;
-    slow)
-        slow_checks
-        section 'pytest: slow tests'
-        run_pytest -m "${SLOW:-slow}" tests
+        section "pytest: slow tests, part ${2:-1/1}"
+        run_pytest -m slow --part "${2:-1/1}" tests
         ;;
     *)
         printf 'unknown: %s\n' "$what" >&2

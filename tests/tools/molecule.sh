@@ -26,25 +26,23 @@ if [ $# = 0 ]; then
     done
 fi
 
-summary=()
+# shellcheck source=tests/tools/sections.sh
+. tests/tools/sections.sh
+trap 'end_sections "$?"' EXIT
 failed=0
 for release in ${NODENET_DEBIAN_RELEASE:-bookworm}; do
     # The scenarios do this too, but hide its messages.
+    section "the image of $release"
     molecule/shared/image/build.sh "$release" >/dev/null
     for backend in ${NODENET_BACKEND:-nft}; do
         for scenario in "$@"; do
-            run="$scenario on $release with $backend"
-            printf '\n=== %s\n' "$run"
-            started=$SECONDS
-            result=passed
+            section "$scenario on $release with $backend"
             if ! NODENET_DEBIAN_RELEASE=$release NODENET_BACKEND=$backend molecule test --scenario-name "$scenario"; then
-                result=FAILED
+                section_result=FAILED
                 failed=1
             fi
-            summary+=("$(printf '%-6s %4s s  %s' "$result" $((SECONDS - started)) "$run")")
         done
     done
 done
-printf '\n'
-printf '%s\n' "${summary[@]}"
+close_section
 exit "$failed"

@@ -1,15 +1,16 @@
 #!/bin/sh
 # Installs what the commands of the Makefile need, unless it is installed.
 #
-#   setup.sh demo | bench | lint | test | lab     for these commands ("test" includes those before it; "lab" is also
-#                                                 for make live and make record)
+#   setup.sh demo | bench | lint | test | vm      for these commands
+#   setup.sh slow                                 the same as test, with Chromium and podman. Also for the scenarios
+#   setup.sh lab                                  also for make live and make record
 #   setup.sh clean                                removes everything that make created in this checkout
 #
 # Debian packages are installed with apt-get if a command is missing. Python packages and other collections go into the
 # virtual environment $VENV, where a symbolic link makes this checkout the collection metal.nodenet.
 set -eu
 
-what=${1:?usage: setup.sh demo|bench|lint|test|lab|vm|clean}
+what=${1:?usage: setup.sh demo|bench|lint|test|slow|lab|vm|clean}
 top=$(cd "$(dirname "$0")/../.." && pwd -P)
 PATH=$PATH:/usr/local/sbin:/usr/sbin:/sbin
 PYTHON=${PYTHON:-python3}
@@ -45,11 +46,12 @@ disable_sshd_service() {
 install_debian_packages() {
     # command:package
     commands="ip:iproute2 iptables:iptables"
+    for_tests="git:git sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables"
     case $what in
         bench) commands="$commands sysctl:procps" ;;
         lint) commands="git:git shellcheck:shellcheck" ;;
-        test) commands="$commands git:git shellcheck:shellcheck sysctl:procps ipset:ipset conntrack:conntrack
-            nfacct:nfacct nft:nftables podman:podman chromium:chromium" ;;
+        test) commands="$commands $for_tests" ;;
+        slow) commands="$commands $for_tests podman:podman chromium:chromium" ;;
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
             depmod:kmod qemu-system-x86_64:qemu-system-x86" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
@@ -93,7 +95,7 @@ unpack_node_packages() {
 
 install_python_packages() {
     set -- "$top/requirements.txt"
-    case $what in lint | test | lab | vm) set -- "$@" "$top/tests/requirements.txt" ;; esac
+    case $what in lint | test | slow | lab | vm) set -- "$@" "$top/tests/requirements.txt" ;; esac
     required=$(cat "$@")
     # The packages for the demo are a part of those for the tests, and so on.
     case $(cat "$stamp" 2>/dev/null) in "$required"*) return 0 ;; esac
@@ -107,7 +109,8 @@ install_python_packages() {
     fi
     say "installing Python packages, see requirements.txt and tests/requirements.txt"
     for file; do set -- "$@" -r "$file"; shift; done
-    "$VENV/bin/python" -m pip install --quiet --disable-pip-version-check "$@"
+    # To compile all files would take half of the time, and most of them are never imported.
+    "$VENV/bin/python" -m pip install --no-compile --quiet --disable-pip-version-check "$@"
     printf '%s\n' "$required" >"$stamp"
 }
 
@@ -142,7 +145,7 @@ link_checkout() {
 
 case $what in
     clean) clean ;;
-    demo | bench | lint | test | lab | vm)
+    demo | bench | lint | test | slow | lab | vm)
         install_debian_packages
         install_python_packages
         install_collections

@@ -186,6 +186,7 @@ def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept)
 @FIRST
 @pytest.mark.parametrize("name", ["applied/kube_nat_chains", "pending/kube_nat_chains", "guard/armed", "guard/last",
                                   "guard/snapshot", "guard/written", "previous/snapshot"])
+@pytest.mark.sampled(every=4)
 def test_files_of_a_newer_release_on_a_node_are_left_alone(old, name):
     old.edit(f"state/{name}.json", version=99)
     files = old.agent.files()

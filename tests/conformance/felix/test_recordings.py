@@ -178,7 +178,7 @@ def test_saved_files_have_no_difference_on_another_machine(recording: Recording,
 
 
 @pytest.mark.parametrize("recording", [one for one in _recordings() if one.values[0].folder.name != WRITTEN_TWICE])
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=8)
 def test_apply_to_an_empty_node_gives_the_recorded_state(felix_node: Node, recording: Recording,
                                                          tmp_path: Path) -> None:
     arguments = recording.arguments(tmp_path)
@@ -210,7 +210,7 @@ def test_update_from_another_recorded_state(felix_node: Node, old: Recording, re
 
 
 @pytest.mark.parametrize("recording", _recordings())
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=8)
 def test_removal_finds_what_every_version_wrote(felix_node: Node, recording: Recording) -> None:
     load(felix_node, recording)
     run(felix_node, state="absent")

@@ -87,6 +87,7 @@ def test_a_built_collection_contains_the_definition() -> None:
             assert not any(fnmatch.fnmatch(part, pattern) for pattern in ignored)
 
 
+@pytest.mark.slow
 def test_ansible_builder_finds_all_requirements(tmp_path: Path) -> None:
     collection = tmp_path / "ansible_collections" / "metal" / "nodenet"
     collection.parent.mkdir(parents=True)

@@ -1,0 +1,31 @@
+#!/usr/bin/env bash
+# Functions that divide the output of a script into sections, and print the time of each at the end.
+#
+#   section TITLE       begins a section. The one before it has passed, unless it has set section_result
+#   end_sections CODE   prints the table. Call it in the trap for EXIT, with the exit code
+
+section_title=
+section_rows=()
+
+minutes() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
+
+close_section() {
+    [ -n "$section_title" ] || return 0
+    section_rows+=("$(printf '%-6s %6s  %s' "$section_result" "$(minutes $((SECONDS - section_start)))" "$section_title")")
+    section_title=
+}
+
+section() {
+    close_section
+    section_title=$1 section_start=$SECONDS section_result=passed
+    printf '\n=== %s  %s\n' "$(minutes "$SECONDS")" "$1"
+}
+
+end_sections() {
+    [ "$1" = 0 ] || section_result=FAILED
+    close_section
+    [ "${#section_rows[@]}" -gt 0 ] || return 0
+    printf '\n'
+    printf '%s\n' "${section_rows[@]}"
+    printf '%-6s %6s\n' total "$(minutes "$SECONDS")"
+}
