@@ -3,13 +3,14 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Checks that a cluster has left the real machine as it was.
 
-Other tests may create cgroups, mounts and namespaces at the same time. So only those count whose names belong to the
-cluster, a kubelet or containerd.
+Other tests may create cgroups, mounts and namespaces at the same time. So only those count whose names belong to this
+cluster, or to a kubelet or containerd outside of the nodes and containers of other tests.
 """
 
 from __future__ import annotations
 
 import os
+import re
 import stat
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -22,7 +23,8 @@ _SETTINGS = ("proc/sys/kernel/**/*", "proc/sys/vm/*", "proc/sys/fs/**/*", "proc/
              "proc/sys/net/netfilter/nf_conntrack_*max", "sys/module/nf_conntrack/parameters/hashsize")
 #: A counter, and a file that acts when it is read.
 _NO_SETTINGS = ("ns_last_pid", "stat_refresh")
-_NAMES = ("kubepods", "kubelet", "k8s.io", "containerd")
+_KUBERNETES = re.compile(r"kubepods|kubelet|k8s\.io|containerd")
+_TEST_NODES = re.compile(r"nodenet-test-|libpod")
 
 
 @contextmanager
@@ -31,15 +33,21 @@ def machine_unchanged() -> Iterator[list[str]]:
 
     The block adds the names of its directories and network namespaces to the list.
     """
-    names = list(_NAMES)
+    names: list[str] = []
     settings, resources = _settings(), _resources()
     try:
         yield names
     finally:
         changed = [f"{path} was {settings[path]!r}, is {value!r}" for path, value in _settings().items()
                    if settings.get(path, value) != value]
-        left = sorted(resource for resource in _resources() - resources if any(name in resource for name in names))
+        left = sorted(resource for resource in _resources() - resources if _is_from_cluster(resource, names))
         assert not changed + left, "The cluster has changed this machine:\n" + "\n".join(changed + left)
+
+
+def _is_from_cluster(resource: str, names: list[str]) -> bool:
+    if any(name in resource for name in names):
+        return True
+    return bool(_KUBERNETES.search(resource)) and not _TEST_NODES.search(resource)
 
 
 def _settings() -> dict[Path, str]:
