@@ -14,7 +14,7 @@ printf lab-init >/proc/1/comm # with a shell as process 1, Ansible assumes syste
 mount -t tmpfs -o mode=755 tmpfs /run
 mkdir /run/{lab,lock,sshd}
 mount --bind "$lab" /run/lab
-for folder in /etc /usr/local /var/lib /var/log; do
+for folder in /etc /usr/local /var/cache /var/lib /var/log; do
     own=/run/overlay$folder
     mkdir -p "$own"/{upper,work}
     mount -t overlay -o "lowerdir=$folder,upperdir=$own/upper,workdir=$own/work" overlay "$folder"

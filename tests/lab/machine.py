@@ -70,8 +70,9 @@ def boot(name: str, network: Node, folder: Path, empty: Sequence[str] = (),
          cgroups: Sequence[Path] = ()) -> Iterator[Machine]:
     """Run a machine. Its processes end with the block, and also if the tests are killed.
 
-    Its changes of /etc, /run, /usr/local, /var/lib, /var/log and the directories ``empty`` exist only in memory. All
-    other directories are those of the real machine. All its processes are in ``cgroups``, which it sees as the roots.
+    Its changes of /etc, /run, /usr/local, /var/cache, /var/lib, /var/log and the directories ``empty`` exist only in
+    memory. All other directories are those of the real machine. Its processes are in ``cgroups``, which it sees as the
+    roots.
     """
     command = [*_join(cgroups), "ip", "netns", "exec", network.name, "unshare", *_NAMESPACES, "--kill-child",
                "bash", str(Path(__file__).with_name("init.sh")), name, str(folder), *empty]

@@ -55,7 +55,7 @@ install_debian_packages() {
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
             depmod:kmod qemu-system-x86_64:qemu-system-x86" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
-            ssh:openssh-client sshd:openssh-server sudo:sudo /usr/bin/python3:python3" ;;
+            modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo /usr/bin/python3:python3" ;;
     esac
     missing=
     for pair in $commands; do
