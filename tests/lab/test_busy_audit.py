@@ -65,8 +65,9 @@ def test_without_the_right_to_watch_services_that_keep_changing_are_named(lab):
     lab.ctl.write("/run/lister.conf", json.dumps(config))
     variables = {"nodenet_cluster_api": {"kubeconfig": "/run/lister.conf"}, "nodenet_recheck_delay": 5}
     with lab.churn(20, 3) as churn:
-        run = lab.playbook("verify", **variables).ok()
-        assert "not judged (changed between two lists of the cluster): default/app10" in run.flat
+        # By chance, the lists can contain the very states that the nodes have. Then everything is judged.
+        runs = (lab.playbook("verify", **variables).ok() for _attempt in range(3))
+        assert any("not judged (changed between two lists of the cluster): default/app10" in run.flat for run in runs)
         with frozen(lab, churn, 1):
             lab.playbook("verify", **variables).failed("3 nodes: 3 differ")
             assert nodes_with(lab, "stale") == NODES
