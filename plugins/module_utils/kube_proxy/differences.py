@@ -131,7 +131,7 @@ def _other_version(version: str, versions: Sequence[str]) -> str:
 def _other_option(desired: Mapping[str, Any], current: Mapping[str, Any]) -> str:
     """Return a sentence if the current rules are made with another option than the desired ones."""
     for name, value in desired.items():
-        if _contradicts(value, current.get(name)):
+        if contradicts(value, current.get(name)):
             if value is None:
                 return Notice("other-option",
                               f"{name} is not set, but the rules on the node use {_text(current[name])}")
@@ -140,10 +140,10 @@ def _other_option(desired: Mapping[str, Any], current: Mapping[str, Any]) -> str
     return ""
 
 
-def _contradicts(desired: Any, current: Any) -> bool:
+def contradicts(desired: Any, current: Any) -> bool:
     """Return whether two values of an option cannot be the same. Rules that would tell a value may be missing."""
     if isinstance(desired, dict) and isinstance(current, dict):
-        return desired["interface"] != current["interface"] or _contradicts(desired["cidrs"], current["cidrs"])
+        return desired["interface"] != current["interface"] or contradicts(desired["cidrs"], current["cidrs"])
     if isinstance(desired, list) and isinstance(current, list):
         return not set(desired) <= set(current) and not set(current) <= set(desired)
     return current is not None and current != desired

@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import AUTO, detect
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.old_options import observed_changes
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import endpoint_chain
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import absent_state
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
@@ -241,4 +242,4 @@ def _mask(text: str) -> int:
 
 
 KUBE_NAT_CHAINS = ModuleDefinition("kube_nat_chains", TABLES, build, partial(absent_state, shared_with_kubelet=True),
-                                   detect, facts, review)
+                                   detect, facts, review, observed_changes)

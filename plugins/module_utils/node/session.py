@@ -13,7 +13,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.node import last_applied
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.confirm import finish_confirmation
-from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import read_earlier_runs, record_run
+from ansible_collections.metal.nodenet.plugins.module_utils.node.earlier_runs import (
+    last_configuration,
+    read_earlier_runs,
+    record_run,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.node.healing.markers import find_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent import (
     check_agent,
@@ -21,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration, Params
 from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.node.option_changes import option_changes
 from ansible_collections.metal.nodenet.plugins.module_utils.node.result_cache import ResultCache, is_cacheable
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
@@ -86,6 +91,12 @@ def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, contex
         record_run(module.name, found)
     elif module.review and found.params["review"]:
         done.result["review"] = module.review(found, context, done.plans)
+    if options.check_mode and options.state == "present":
+        # Runs that store no configuration may have changed the rules since the last one was stored.
+        replaced = (last_configuration(state_dir, module.name, options.guard is not None) if options.remember
+                    else Configuration(module.name, None))
+        done.result["option_changes"] = option_changes(replaced, configuration._replace(markers=find_markers(done)),
+                                                       module.observed_changes(found.params, context.node, done.plans))
     if not options.remember:
         return done.result
     remembered = _store(state_dir, configuration, options, done, before_write)

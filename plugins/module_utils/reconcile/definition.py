@@ -59,3 +59,6 @@ class ModuleDefinition(NamedTuple):
     facts: Callable[[dict[str, Any], NodeState], object] | None = None
     #: Return the changes of a run's plans apart from endpoints. None if the module's rules have no endpoints.
     review: Callable[[Detection, RunContext, Sequence[DataplanePlan]], dict[str, Any]] | None = None
+    #: Return old and new value of the options that the node itself shows to change, given parameters and plans.
+    observed_changes: Callable[[Mapping[str, Any], NodeState, Sequence[DataplanePlan]],
+                               dict[str, tuple[Any, Any]]] = lambda _params, _node, _plans: {}

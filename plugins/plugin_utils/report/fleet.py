@@ -67,6 +67,8 @@ class ModuleResult:
     traffic: Mapping[str, Any] | None
     #: The field ``review`` of the result. Only a plan for current endpoints has it.
     review: Mapping[str, Any] = field(default_factory=dict)
+    #: The field ``option_changes`` of the result.
+    option_changes: Sequence[Mapping[str, Any]] = ()
 
     def changed_names(self) -> dict[str, list[str]]:
         """Return the names of changed chains and sets by diff header, such as ``ipv4 nat``."""
@@ -97,7 +99,7 @@ class Group:
 class Fleet:
     """The results of all hosts."""
 
-    #: Groups with changes first, and the largest group first.
+    #: Groups that change the mode, then options, then anything else. Among them, the largest group first.
     groups: list[Group] = field(default_factory=list)
     #: Error message by host.
     failed: dict[str, str] = field(default_factory=dict)
@@ -229,19 +231,25 @@ def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> Modul
         configuration_changed=bool(result.get("remembered")),
         error=error_of(result), findings=_findings(name, result, now), is_unreachable=bool(result.get("unreachable")),
         version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
-        traffic=result.get("traffic"), review=result.get("review") or {})
+        traffic=result.get("traffic"), review=result.get("review") or {},
+        option_changes=result.get("option_changes") or ())
 
 
 def _sort_groups(groups: Iterable[Group]) -> list[Group]:
-    return sorted(groups, key=lambda group: (not group.changed, -len(group.hosts), group.hosts[0]))
+    def rank(group: Group) -> tuple[object, ...]:
+        options = {change["name"] for module in group.modules for change in module.option_changes}
+        return not group.changed, "mode" not in options, not options, -len(group.hosts), group.hosts[0]
+
+    return sorted(groups, key=rank)
 
 
-def _group_key(modules: Iterable[ModuleResult]) -> str:
+def _group_key(modules: Sequence[ModuleResult]) -> str:
     """Return a key that is equal for hosts with the same changes. Warnings can differ."""
     parts = [[module.name, module.changed, change_keys(module.review["changes"])] if "changes" in module.review else
              [module.name, module.changed, module.plan_sha256, module.configuration_changed,
               list(map(dict, module.diff)), sorted((module.traffic or {}).get("effects") or ())]
              for module in modules]
+    parts.append([module.option_changes for module in modules])
     return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
 
 

@@ -111,8 +111,10 @@ def _rows(fleet: Fleet, traffic: bool = False, details: bool = False) -> Iterato
         for module in group.modules:
             if not module.changed:
                 continue
-            yield nodes, module.name, format_changes(module)
-            nodes = ""
+            name = module.name
+            for text in (*format_options(module), format_changes(module)):
+                yield nodes, name, text
+                nodes = name = ""
             for place, names in module.changed_names().items() if details else ():
                 more = f" and {len(names) - _MAX_NAMES} more" if len(names) > _MAX_NAMES else ""
                 yield "", "", f"  {place}: {', '.join(names[:_MAX_NAMES])}{more}"
@@ -138,6 +140,23 @@ def format_changes(module: ModuleResult) -> str:
     if module.configuration_changed:
         parts.append("configuration")
     return ", ".join(parts) or "changes"
+
+
+def format_options(module: ModuleResult) -> list[str]:
+    """Return the options that change, such as ``mode nftables → iptables``."""
+    return [f"{change['name']} {_value(change['before'])} → {_value(change['after'])}"
+            for change in module.option_changes]
+
+
+def _value(value: Any) -> str:
+    """Return the value of an option as an inventory has it, without empty keys."""
+    if isinstance(value, dict):
+        return "{" + ", ".join(f"{key}: {_value(item)}" for key, item in sorted(value.items()) if item) + "}"
+    if isinstance(value, list):
+        return f"[{', '.join(map(_value, value))}]"
+    if isinstance(value, bool):
+        return str(value).lower()
+    return "not set" if value in (None, "") else str(value)
 
 
 def _group_diff(group: Group) -> Iterator[str]:

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, format_summary
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_summary as format_plan_summary
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import AUDIT, PLAN, View
 
@@ -35,6 +36,8 @@ class Page(NamedTuple):
     rest: str
     #: Hosts by finding of the diagnosis. Only an audit has them.
     causes: Mapping[Finding, Sequence[str]] = {}
+    #: Hosts by changed option. Only a plan has them.
+    options: Mapping[str, Sequence[str]] = {}
 
 
 def plan_page(fleet: Fleet, about: Mapping[str, Any]) -> Page:
@@ -42,8 +45,13 @@ def plan_page(fleet: Fleet, about: Mapping[str, Any]) -> Page:
     failed: dict[str, list[str]] = {}
     for host, error in fleet.failed.items():
         failed.setdefault(error, []).append(host)
+    options: dict[str, list[str]] = {}
+    for group in fleet.groups:
+        for module in group.modules:
+            for text in format_options(module):
+                options.setdefault(f"{module.name}: {text}", []).extend(group.hosts)
     return Page("Plan", format_plan_summary(fleet), about, PLAN, fleet.groups, failed, fleet.warnings, {},
-                "What changes for traffic", "Changed rules", "The file plan.md has all of them.")
+                "What changes for traffic", "Changed rules", "The file plan.md has all of them.", options=options)
 
 
 def audit_page(audit: Audit, groups: Sequence[Group], about: Mapping[str, Any]) -> Page:
