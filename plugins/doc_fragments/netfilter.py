@@ -187,7 +187,7 @@ option_changes:
     - The options that change, each with C(name), C(before) and C(after). The mode and the backend come first.
     - An option is listed only if its old value is known. It comes from the rules on the node, from a running
       kube-proxy or, with O(remember=true), from the last-applied configuration.
-  returned: in check mode, for O(state=present) without O(saves)
+  returned: in check mode without O(saves), if such an option changes
   type: list
   elements: dict
   sample: [{name: mode, before: nftables, after: iptables}]

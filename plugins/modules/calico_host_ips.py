@@ -144,6 +144,15 @@ not_compared:
   description: Why the module did not compare the rules of this node.
   returned: in check mode, if there is nothing to compare, for example because kube-proxy runs in IPVS mode
   type: str
+option_changes:
+  description:
+    - The options that change, each with C(name), C(before) and C(after). The mode and the backend come first.
+    - An option is listed only if its old value is known. It comes from the rules on the node, from a running
+      kube-proxy or, with O(remember=true), from the last-applied configuration.
+  returned: in check mode without O(saves), if such an option changes
+  type: list
+  elements: dict
+  sample: [{name: mode, before: nftables, after: iptables}]
 plan:
   description: Number of chains, rules, set members and connection-tracking flows that are added, changed and removed.
   returned: for O(state=present) and O(state=absent)

@@ -33,7 +33,7 @@ def write(host, **arguments):
 def planned(host, **arguments):
     result = host.module(check=True, **arguments)
     assert result["changed"], result
-    return [(change["name"], change["before"], change["after"]) for change in result["option_changes"]]
+    return [(change["name"], change["before"], change["after"]) for change in result.get("option_changes", ())]
 
 
 @pytest.mark.sampled(every=2)

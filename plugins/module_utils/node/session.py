@@ -95,8 +95,10 @@ def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, contex
         # Runs that store no configuration may have changed the rules since the last one was stored.
         replaced = (last_configuration(state_dir, module.name, options.guard is not None) if options.remember
                     else Configuration(module.name, None))
-        done.result["option_changes"] = option_changes(replaced, configuration._replace(markers=find_markers(done)),
-                                                       module.observed_changes(found.params, context.node, done.plans))
+        changes = option_changes(replaced, configuration._replace(markers=find_markers(done)),
+                                 module.observed_changes(found.params, context.node, done.plans))
+        if changes:
+            done.result["option_changes"] = changes
     if not options.remember:
         return done.result
     remembered = _store(state_dir, configuration, options, done, before_write)
