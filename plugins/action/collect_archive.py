@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import beside_snapshot, read_pod_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
 
 
 class ActionModule(ActionBase):
@@ -45,7 +46,7 @@ class ActionModule(ActionBase):
                 missing = write_archive(path, objects, options["hosts"])
         except ClusterFileError as error:
             raise AnsibleActionFail(str(error)) from None
-        Display().display(f"Archive: {path}")
+        show(f"Archive: {path}")
         return {"changed": True, "path": path, "missing_hosts": missing}
 
     def _pods(self, source: dict[str, Any]) -> list[Any]:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from ansible import constants as C
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 
@@ -12,6 +13,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import prin
 REPORT = "_nodenet_report"
 #: Whether that plugin has been loaded. It is loaded before Ansible forks the processes that run the tasks.
 printed_at_end = False
+#: The stdout callbacks that print text for people. The output of any other may be parsed, such as JSON.
+_TEXT_CALLBACKS = {"default", "minimal", "oneline", "awx_display", "debug", "yaml", "dense", "unixy", "selective",
+                   "skippy", "counter_enabled", "default_without_diff", "diy", "tasks_only", "timestamp"}
+
+
+def show(text: str) -> None:
+    """Print text for people: to standard output, or to standard error if the stdout callback has another format."""
+    Display().display(text, stderr=C.DEFAULT_STDOUT_CALLBACK.rpartition(".")[2] not in _TEXT_CALLBACKS)
 
 
 def print_report(lines: list[str]) -> dict[str, str]:
@@ -20,5 +29,5 @@ def print_report(lines: list[str]) -> dict[str, str]:
     if printed_at_end:
         return {REPORT: text}
     # Ansible would quote and wrap the lines if it printed them as part of the result.
-    Display().display(f"\n{text}")
+    show(f"\n{text}")
     return {}
