@@ -163,5 +163,5 @@ def test_names_and_comments_stay_text_and_versions_may_be_numbers(bundle, nft_no
     outputs = [fleet.playbook("plan").ok().text, (tmp_path / ".nodenet/plan.md").read_text(),
                fleet.role("kube_nat", "--check", "--diff", kube_nat_cluster=str(tmp_path / "new.json")).ok().text]
     assert not any("\x1b[2J" in one or "# <b>" in one.replace("\\n# <b>", "") for one in outputs)
-    assert r"a\x1b[2J\n# \<b>[x]\(y) 10.244.1.6" in outputs[1]
+    assert r"`a\x1b[2J\n# <b>[x](y)` 10.244.1.6" in outputs[1]
     assert r'--comment "a\x1b[2J\n# <b>' in outputs[2]

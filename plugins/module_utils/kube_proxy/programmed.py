@@ -9,6 +9,7 @@ import re
 from collections.abc import Collection, Iterator
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import PORT_NAME
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows import chain_endpoints
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import (
     CLUSTER_IPS,
@@ -18,9 +19,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_comment
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
 
-_cluster_ip_rule = re.compile(r'-d (\S+)/\d+ -p (\w+) -m comment --comment "(\S+/\S+) '
+_cluster_ip_rule = re.compile(rf'-d (\S+)/\d+ -p (\w+) -m comment --comment "({PORT_NAME}) '
                               r'(?:cluster IP|has no (?:local )?endpoints)" -m \w+ --dport (\d+) ').match
 _frontend = re.compile(r"(\S+) \. (\w+) \. (\d+)").fullmatch
 _targets = re.compile(r"(?: to| :) \[?([0-9a-f.:]+?)\]?(?: \. |:)(\d+)(?=[ ,]|$)").findall
@@ -51,7 +53,8 @@ def ports_in_rules(tables: Tables) -> Iterator[ProgrammedPort]:
 def ports_in_table(table: NftTable) -> Iterator[ProgrammedPort]:
     """Yield the service ports of nftables mode."""
     def reached(text: str) -> str:
-        return " ".join(rule for name in _gotos(text) if name in table.chains for rule in table.chains[name].rules)
+        return without_comment(" ".join(rule for name in _gotos(text) if name in table.chains
+                                        for rule in table.chains[name].rules))
 
     addresses, *maps = (table.sets[name].elements if name in table.sets else {}
                         for name in (CLUSTER_IPS, SERVICE_IPS, NO_ENDPOINT_SERVICES))

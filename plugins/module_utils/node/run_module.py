@@ -52,9 +52,14 @@ def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **mor
     try:
         result = action()
     except ReconcileError as error:
-        module.fail_json(msg=str(error), **error.details, **more)
+        module.fail_json(msg=_message(error), **error.details, **more)
     except OutdatedAgentError as error:
-        module.fail_json(msg=str(error), changed=False, **{AGENT_OUTDATED: True}, **more)
+        module.fail_json(msg=_message(error), changed=False, **{AGENT_OUTDATED: True}, **more)
     except (NetfilterError, ValueError) as error:
-        module.fail_json(msg=str(error), changed=False, **more)
+        module.fail_json(msg=_message(error), changed=False, **more)
     module.exit_json(**result, **more)
+
+
+def _message(error: Exception) -> str:
+    """Return the text of an error, which can quote rules. Ansible would print control characters as they are."""
+    return "\n".join(map(printable, str(error).split("\n")))

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN
 
 
@@ -31,9 +32,9 @@ def _lines(changes: Iterable[Change], sign: str) -> Iterator[str]:
     for one in changes:
         if one.subject != subject:
             subject = one.subject
-            yield f"# {subject}\n"
+            yield f"# {printable(subject)}\n"
         if one.sign == sign:
-            yield f"{one.line}\n"
+            yield f"{printable(one.line)}\n"
 
 
 def review_counts(changes: Iterable[Change]) -> dict[str, dict[str, int]]:

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import difflib
-import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
@@ -14,10 +13,16 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import prin
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group, ModuleResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.markdown import (
+    as_text,
+    bullets,
+    code_block,
+    section,
+    table,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN, describe_effects, harmful_lines
 
 _HEADER = ("nodes", "module", "changes")
-_MARKUP = re.compile(r"[<`]|(?<=\])\(|\\(?=\\*[<`])")
 _SIGNS = {"+": "added", "~": "changed", "-": "removed"}
 #: Maximum width of the first two columns.
 _MAX_WIDTH = 40
@@ -31,7 +36,8 @@ def format_table(fleet: Fleet, details: bool = False) -> list[str]:
     widths = [min(_MAX_WIDTH, max(len(row[column]) for row in rows)) for column in (0, 1)]
     lines = [f"{nodes:<{widths[0]}}  {module:<{widths[1]}}  {text}".rstrip() for nodes, module, text in rows]
     lines += [f"endpoints: {format_movement(fleet)}"] if fleet.moved else []
-    return lines + [f"warning ({compact_hosts(hosts)}): {text}" for text, hosts in fleet.warnings.items()]
+    lines += [f"warning ({compact_hosts(hosts)}): {text}" for text, hosts in fleet.warnings.items()]
+    return list(map(printable, lines))
 
 
 def format_movement(fleet: Fleet) -> str:
@@ -55,23 +61,20 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any]) -> str:
 
     These are the items of ``about``, the table, what changes for traffic, and one diff for each group of hosts.
     """
-    lines = ["# Plan", "", format_summary(fleet) + ".", ""]
-    lines += [f"- {name}: {value}" for name, value in about.items()]
-    lines += ["", "| nodes | module | changes |", "|---|---|---|"]
-    lines += [f"| {' | '.join(cell.replace('|', chr(92) + '|') for cell in row)} |" for row in _rows(fleet)]
-    lines += _traffic(fleet)
-    if fleet.warnings:
-        lines += ["", "## Warnings", ""]
-        lines += [f"- {compact_hosts(hosts)}: {text}" for text, hosts in fleet.warnings.items()]
-    # Names and comments must not become HTML, links or code. The diffs are in code blocks.
-    lines = [_MARKUP.sub(r"\\\g<0>", printable(line)) for line in lines]
+    lines = ["# Plan", "", format_summary(fleet) + ".", "",
+             *bullets(f"{name}: {value}" for name, value in about.items()), "", *table(_HEADER, _rows(fleet)),
+             *_traffic(fleet), *warnings_section(fleet.warnings)]
     for group in fleet.groups:
         if group.changed:
-            lines += ["", f"## {compact_hosts(group.hosts)}", *_group_diff(group)]
-    if fleet.moved:
-        lines += ["", "## Moved endpoints", ""]
-        lines += [f"- {name}: {compact_hosts(hosts)}" for name, hosts in sorted(fleet.moved.items())]
+            lines += ["", f"## {as_text(compact_hosts(group.hosts))}", *_group_diff(group)]
+    lines += section("Moved endpoints",
+                     bullets(f"{name}: {compact_hosts(hosts)}" for name, hosts in sorted(fleet.moved.items())))
     return "\n".join(lines) + "\n"
+
+
+def warnings_section(warnings: Mapping[str, Sequence[str]]) -> list[str]:
+    """Return the lines of Markdown for hosts by warning."""
+    return section("Warnings", bullets(f"{compact_hosts(hosts)}: {text}" for text, hosts in warnings.items()))
 
 
 def plan_data(fleet: Fleet) -> dict[str, Any]:
@@ -95,9 +98,9 @@ def _traffic(fleet: Fleet) -> Iterator[str]:
     if found:
         yield from ("", "## Traffic")
     for group, traffic in sorted(found, key=lambda pair: min(map(PLAN.harm, pair[1].changes), default=99)):
-        yield from ("", f"**{compact_hosts(group.hosts)}**: {describe_effects(traffic, PLAN)}")
+        yield from ("", f"**{as_text(compact_hosts(group.hosts))}**: {describe_effects(traffic, PLAN)}")
         if traffic.changes:
-            yield from ("", *(f"- {change.text}" for change in traffic.changes))
+            yield from ("", *bullets(change.text for change in traffic.changes))
         if traffic.count > len(traffic.changes):
             yield f"- and {traffic.count - len(traffic.changes)} more"
 
@@ -165,10 +168,7 @@ def _group_diff(group: Group) -> Iterator[str]:
             continue
         yield from ("", f"### {module.name}: {format_changes(module)}")
         for entry in module.diff:
-            lines = _unified_diff(entry)
-            # Longer than any fence inside the diff, which would end the code block.
-            fence = "`" * max(3, 1 + max((len(run) for run in re.findall("`+", "\n".join(lines))), default=0))
-            yield from ("", f"{fence}diff", *lines, fence)
+            yield from ("", *code_block("diff", _unified_diff(entry)))
 
 
 def _unified_diff(entry: Mapping[str, str]) -> Sequence[str]:

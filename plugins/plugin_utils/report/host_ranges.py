@@ -9,6 +9,8 @@ import re
 from collections.abc import Iterable
 from itertools import groupby
 
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+
 _match_numbered = re.compile(r"(.*?)([0-9]+)([^0-9]*)").fullmatch
 
 #: Text before the number, text after it, and number of digits if there are leading zeros, otherwise 0.
@@ -29,7 +31,7 @@ def compact_hosts(hosts: Iterable[str]) -> str:
         numbers.setdefault((prefix, suffix, width), []).append(int(digits))
     ranges = [f"{prefix}{_ranges(values, width)}{suffix}"
               for (prefix, suffix, width), values in _merge_widths(numbers).items()]
-    return ", ".join(sorted(names + ranges))
+    return printable(", ".join(sorted(names + ranges)))
 
 
 def _merge_widths(numbers: dict[_Pattern, list[int]]) -> dict[_Pattern, list[int]]:

@@ -12,6 +12,7 @@ import re
 from collections.abc import Mapping, Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.name_hash import name_hash
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
 
 SERVICES = "KUBE-SERVICES"
 EXTERNAL_SERVICES = "KUBE-EXTERNAL-SERVICES"
@@ -32,8 +33,16 @@ SERVICE_PREFIXES = (*PORT_PREFIXES, ENDPOINT_PREFIX)
 
 _HASH_LENGTH = 16
 
-#: The first word with a slash in a comment is the name of the service port.
-_SERVICE = re.compile(r'--comment "(?:[^"/]* )?([^" /]+/[^" ]+)')
+#: Matches the name of a service port. Old versions of kube-proxy end it with a colon if the port has no name.
+PORT_NAME = r"[A-Za-z0-9._-]+/[A-Za-z0-9._-]+(?::[A-Za-z0-9-]*)?"
+#: The comments in which kube-proxy names a service port. Other comments may have a slash for any reason.
+_SENTENCE = re.compile(
+    rf'--comment "(?:(?:masquerade|masquerade LOCAL|route LOCAL|pod) traffic for |other traffic to )?({PORT_NAME}) '
+    r'(?:(?:cluster|external|loadbalancer|LB) IP|has no (?:local )?endpoints|health check node port|-> [^" ]+:\d+'
+    rf'|external destinations|traffic not accepted by KUBE-FW-\w+|will be dropped by {PROXY_FIREWALL})"')
+#: Rules of node ports and endpoints have only the name. The hash in the name of a chain confirms it.
+_ONLY_NAME = re.compile(rf'--comment "({PORT_NAME})"')
+_PROTOCOLS = ("tcp", "udp", "sctp")
 _ENDPOINT = re.compile(r" --to-destination (\S+)")
 
 
@@ -57,8 +66,11 @@ def endpoint_chain(port_name: str, protocol: str, endpoint: str) -> str:
 
 def port_name_in(rule: str) -> str:
     """Return the service port in the comment of a rule, ``namespace/name:port``; ``""`` if there is none."""
-    found = _SERVICE.search(rule)
-    return found[1] if found else ""
+    if sentence := _SENTENCE.search(rule):
+        return sentence[1]
+    name = _ONLY_NAME.search(rule)
+    chain_hash = port_hash_of(target_of(rule)) if name else ""
+    return name[1] if name and any(port_hash(name[1], protocol) == chain_hash for protocol in _PROTOCOLS) else ""
 
 
 def chain_titles(chains: Mapping[str, Sequence[str]]) -> dict[str, str]:
@@ -69,8 +81,15 @@ def chain_titles(chains: Mapping[str, Sequence[str]]) -> dict[str, str]:
     titles: dict[str, str] = {}
     for name, rules in chains.items():
         if name.startswith(SERVICE_PREFIXES):
-            text = "\n".join(rules)
-            parts = [match.group(1) for match in (_SERVICE.search(text), _ENDPOINT.search(text)) if match]
-            if parts:
-                titles[name] = " -> ".join(parts)
+            endpoint = next((match[1] for rule in rules if (match := _ENDPOINT.search(without_comment(rule)))), "")
+            port = next(filter(None, map(port_name_in, rules)), "") or _port_of_endpoint(name, rules, endpoint)
+            if port or endpoint:
+                titles[name] = " -> ".join(filter(None, (port, endpoint)))
     return titles
+
+
+def _port_of_endpoint(chain: str, rules: Sequence[str], endpoint: str) -> str:
+    """Return the service port of an endpoint's chain. If its address was edited, both rules still have the name."""
+    names: list[str] = _ONLY_NAME.findall("\n".join(rules)) if chain.startswith(ENDPOINT_PREFIX) else []
+    return next((name for name in names if names.count(name) > 1
+                 or any(endpoint_chain(name, protocol, endpoint) == chain for protocol in _PROTOCOLS)), "")

@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Union
 
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import port_name_in
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.stale_flows import (
     NODE,
     Frontend,
@@ -16,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.stale_flo
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import Endpoint, FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
 
 #: Table name to chain name to the chain or its rules.
 Chains = Mapping[str, Mapping[str, Union[Chain, Sequence[str]]]]
@@ -24,7 +25,6 @@ Chains = Mapping[str, Mapping[str, Union[Chain, Sequence[str]]]]
 _DESTINATION = re.compile(r"-d ([0-9a-fA-F.:]+)/\d+ ")
 _PORT = re.compile(r" --dport (\d+)\b")
 _TO = re.compile(r" --to-destination \[?([0-9a-fA-F.:]+?)\]?:(\d+)(?: |$)")
-_COMMENT = re.compile(r'--comment "?([^ "]+)')
 
 #: Chains whose rules match frontends. The rules in filter refuse traffic, so they lead to no endpoints.
 _FRONTEND_CHAINS = (("nat", "KUBE-SERVICES"), ("nat", "KUBE-NODEPORTS"),
@@ -45,15 +45,14 @@ def _frontends(tables: Chains) -> dict[Endpoint, Frontend]:
     frontends: dict[Endpoint, Frontend] = {}
     known: dict[str, frozenset[Endpoint]] = {}
     for rule, address in _frontend_rules(tables):
-        port = _PORT.search(rule)
+        port = _PORT.search(without_comment(rule))
         if not port:
             continue
-        comment = _COMMENT.search(rule)
         key = (address, int(port.group(1)))
         endpoints = chain_endpoints(target_of(rule), tables, known)
         if key in frontends:
             endpoints |= frontends[key].endpoints
-        frontends[key] = Frontend(endpoints, comment.group(1) if comment else "")
+        frontends[key] = Frontend(endpoints, port_name_in(rule))
     return frontends
 
 
@@ -61,12 +60,13 @@ def _frontend_rules(tables: Chains) -> Iterator[tuple[str, str]]:
     """Yield each rule that matches a UDP frontend, and the frontend's address."""
     for table, chain in _FRONTEND_CHAINS:
         for rule in _rules(tables, table, chain):
-            if "-p udp " not in rule:
+            options = without_comment(rule) if "-p udp " in rule else ""
+            if "-p udp " not in options:
                 continue
-            address = _DESTINATION.search(rule)
+            address = _DESTINATION.search(options)
             if address:
                 yield rule, address.group(1)
-            elif chain == "KUBE-NODEPORTS" or "--dst-type LOCAL" in rule:
+            elif chain == "KUBE-NODEPORTS" or "--dst-type LOCAL" in options:
                 yield rule, NODE
 
 
@@ -78,7 +78,7 @@ def chain_endpoints(chain: str, tables: Chains, known: dict[str, frozenset[Endpo
     known[chain] = frozenset()
     endpoints: set[Endpoint] = set()
     for rule in _rules(tables, "nat", chain):
-        to = _TO.search(rule)
+        to = _TO.search(without_comment(rule))
         if to:
             endpoints.add((to.group(1), int(to.group(2))))
         else:

@@ -11,6 +11,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.stale_flows import NODE, Frontend, Frontends
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import Endpoint
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_comment
 
 _TARGET = re.compile(r"goto ((?:service|local|endpoint)-\S+?)(?:,| |$)")
 #: The last condition ensures that the port is not a part of an IPv6 address.
@@ -43,7 +44,7 @@ def _endpoints(chain: str, table: NftTable, known: dict[str, frozenset[Endpoint]
     if chain not in known:
         # Ends the recursion if chains form a loop.
         known[chain] = frozenset()
-        rules = "\n".join(table.chains[chain].rules) if chain in table.chains else ""
+        rules = without_comment("\n".join(table.chains[chain].rules)) if chain in table.chains else ""
         direct = {(ip, int(port)) for pattern in (_DNAT, _MAPPED) for ip, port in pattern.findall(rules)}
         known[chain] = frozenset(direct).union(*(_endpoints(target, table, known) for target in _TARGET.findall(rules)))
     return known[chain]

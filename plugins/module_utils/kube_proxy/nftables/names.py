@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import re
 
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import PORT_NAME
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.name_hash import name_hash
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePortName
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_comment
 
 TABLE = "kube-proxy"
 
@@ -35,7 +37,8 @@ REJECT = "reject-chain"
 
 #: The hash, namespace and name, protocol, and port in the name of a chain or set.
 _NAMED = re.compile(r"-[A-Z2-7]{8}-([^/ ]+/[^/ ]+)/[a-z]+/([^_/ ]*)")
-_NOTED = re.compile(r'comment "([^" ]+/[^" ]+)"')
+#: kube-proxy names a service port in a comment only in the elements that refuse its traffic.
+_NOTED = re.compile(rf'comment "({PORT_NAME})" : (?:drop|goto {REJECT})')
 
 _HASH_LENGTH = 8
 #: The kernel allows 256 characters. kube-proxy reserves 16 of them for the prefix.
@@ -67,7 +70,7 @@ def is_of_service(chain: str) -> bool:
 
 def service_in(text: str) -> str:
     """Return the service port that a chain's name, an element or a rule names: ``namespace/name:port``, or ``""``."""
-    found = _NAMED.search(text)
+    found = _NAMED.search(without_comment(text))
     if found:
         return f"{found[1]}:{found[2]}" if found[2] else found[1]
     noted = _NOTED.search(text)

@@ -57,9 +57,10 @@ def _endpoints(rules: Sequence[str] | None) -> set[str]:
 
 
 def _frontends(tables: Tables, *names: str) -> set[Frontend]:
-    return {Frontend(chain_names.port_name_in(rule), *found.groups(""))
+    return {Frontend(service, *found.groups(""))
             for name in names if name in tables for chain in _FRONTEND_CHAINS
-            for rule in tables[name].chains.get(chain, ()) if (found := _frontend(rule))}
+            for rule in tables[name].chains.get(chain, ())
+            if (found := _frontend(rule)) and (service := chain_names.port_name_in(rule))}
 
 
 def _parts(change: PlannedChange, services: Mapping[str, str]) -> Iterator[Part]:
@@ -86,7 +87,7 @@ def _shared_parts(chain: str, before: Sequence[str], after: Sequence[str]) -> It
         for rule in rules:
             service = chain_names.port_name_in(rule)
             is_firewall = chain == chain_names.PROXY_FIREWALL
-            if is_firewall or not _frontend(rule):
+            if is_firewall or not service or not _frontend(rule):
                 yield Part(service or chain, f"-A {chain}", [] if is_added else [rule], [rule] if is_added else [],
                            ENDPOINTS if is_firewall and service else "")
 

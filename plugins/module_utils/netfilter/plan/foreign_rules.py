@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
 
 #: Targets that do not decide about a packet, or only about its source address.
 _HARMLESS_TARGETS = frozenset(("", "RETURN", "LOG", "NFLOG", "MARK", "CONNMARK", "TCPMSS", "MASQUERADE", "SNAT"))
@@ -21,4 +21,4 @@ def takes_packets(rule: str) -> bool:
     """Return True if the rule can decide about the first packet of a connection to a service."""
     target = target_of(rule)
     return (target not in _HARMLESS_TARGETS and not target.startswith(_HARMLESS_CHAINS)
-            and not _established_only(rule))
+            and not _established_only(without_comment(rule)))
