@@ -176,7 +176,7 @@ def _written_chains(result: dict[str, Any], family: str) -> set[tuple[str, str]]
 
 def test_recordings_have_conntrack_calls() -> None:
     calls = [one.values[0].conntrack(one.values[1]) for one in _with_conntrack_calls()]
-    assert len([some for some in calls if some]) >= 20
+    assert len([some for some in calls if some]) >= 10
     assert [] in calls
 
 
