@@ -28,18 +28,17 @@
 #                                   Failed probes are repeated: retries (3), delay (2 seconds)
 #   nodenet_probe_tasks             path of a file with tasks that must succeed, too
 - name: Read the cluster
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   any_errors_fatal: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   tasks:
-    - name: Stop if the inventory is empty
-      ansible.builtin.import_tasks: tasks/check_inventory.yml
-
     - name: Start the run
       metal.nodenet.change_step:
-        step: start
+        step: start_apply
       run_once: true
       register: fleet_run
 
@@ -47,10 +46,12 @@
       ansible.builtin.import_tasks: tasks/check_input.yml
 
 - name: Check that no node has changed since the plan
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   become: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   vars:
     fleet_options: "{{ fleet_check_options }}"
@@ -67,12 +68,14 @@
           run_once: true
 
 - name: Apply
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   become: true
   max_fail_percentage: 0
   serial: "{{ nodenet_serial | default([1, '20%', '100%']) }}"
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   vars:
     # The modules print their results and diffs instead of saving them for a report. They fail if they lose the

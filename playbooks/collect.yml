@@ -9,10 +9,12 @@
 #
 #   nodenet_archive  the path of the archive (default: collected.tar.gz in nodenet_dir)
 - name: Read the cluster
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   any_errors_fatal: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
@@ -23,10 +25,12 @@
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
 - name: Audit all nodes
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   become: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true

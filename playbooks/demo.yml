@@ -13,6 +13,7 @@
 # end, even after a failure. It changes nothing else on the machine. With nodenet_dir, it writes verify.html there.
 - name: Manage the service rules of one node
   hosts: nodenet-demo-node
+  strategy: linear
   gather_facts: false
   vars_files:
     - vars/demo.yml

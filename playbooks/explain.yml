@@ -15,19 +15,18 @@
 #   nodenet_max_nodes  how many nodes are read at most (default 10)
 #   nodenet_saves      saved states of the nodes, as in verify.yml. No node is accessed
 - name: Explain a connection
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   any_errors_fatal: true
   run_once: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
     fleet_reads_only: true
   tasks:
-    - name: Stop if the inventory is empty
-      ansible.builtin.import_tasks: tasks/check_inventory.yml
-
     - name: Look up the source and the service
       metal.nodenet.explain_step:
         source: "{{ source | default('') }}"

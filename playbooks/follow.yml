@@ -15,15 +15,15 @@
 #   follow_conntrack_timeouts     default here: those of kube-proxy
 #   follow_state                  absent removes the service and its token from the nodes. The account stays
 - name: Follow the cluster
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   become: true
+  vars_files:
+    - vars/hosts.yml
   vars:
     fleet_api: "{{ nodenet_cluster_api | default(nodenet_inventory_cluster.api | default({})) or {} }}"
   tasks:
-    - name: Stop if the inventory is empty
-      ansible.builtin.import_tasks: tasks/check_inventory.yml
-
     - name: Select the cluster and the defaults
       ansible.builtin.set_fact:
         fleet_kubeconfig: >-

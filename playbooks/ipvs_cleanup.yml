@@ -6,14 +6,14 @@
 #
 # Variables: nodenet_hosts; nodenet_serial, see apply.yml.
 - name: Clean up after IPVS mode
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   become: true
   any_errors_fatal: true
   serial: "{{ nodenet_serial | default([1, '20%', '100%']) }}"
+  vars_files:
+    - vars/hosts.yml
   tasks:
-    - name: Stop if the inventory is empty
-      ansible.builtin.import_tasks: tasks/check_inventory.yml
-
     - name: Remove the virtual servers, interface, chains and sets of kube-proxy
       metal.nodenet.ipvs_cleanup:

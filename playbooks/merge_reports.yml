@@ -12,14 +12,12 @@
 #   nodenet_hosts    the hosts that must have a result (default all)
 #   nodenet_dir      directory for the report (default .nodenet, beside the inventory)
 - name: Merge the results of all slices
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
+  hosts: "{{ groups | metal.nodenet.node_hosts(nodenet_hosts | default(none), required=true) }}"
+  strategy: linear
   gather_facts: false
   vars_files:
     - vars/fleet.yml
   tasks:
-    - name: Stop if the inventory is empty
-      ansible.builtin.import_tasks: tasks/check_inventory.yml
-
     - name: Merge the results
       metal.nodenet.plan_report:
         merge: "{{ query('ansible.builtin.vars', *fleet_slices) + fleet_files | map('realpath') | list }}"

@@ -6,10 +6,12 @@
 #
 # Variables: nodenet_hosts, those of plan.yml that name the source of the cluster, node_name and node_state_dir.
 - name: Read the cluster
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   any_errors_fatal: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
@@ -19,10 +21,12 @@
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
 - name: Compare both modes on all nodes
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   become: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true

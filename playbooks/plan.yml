@@ -7,7 +7,10 @@
 #
 # Variables: those of the role metal.nodenet.node, and
 #
-#   nodenet_hosts                     hosts to plan (default all)
+#   nodenet_hosts                     hosts to plan (default all). In every playbook, it is an error if a part of the
+#                                     pattern matches no host or group, or if --limit leaves none of its hosts
+#   nodenet_slice                     this run is one slice of a job, so that error is only a warning (default: true in
+#                                     a workflow of AWX, otherwise false)
 #   nodenet_cluster_file              path of a file on the controller with the cluster's objects (JSON or YAML, also
 #                                     with gzip), of a directory with such files, or several paths with commas between
 #                                     them
@@ -27,20 +30,24 @@
 #   nodenet_dir                       directory on the controller for snapshots and plans (default .nodenet, beside the
 #                                     inventory)
 - name: Read the cluster
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   any_errors_fatal: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   tasks:
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
 - name: Plan the changes of all nodes
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   become: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true

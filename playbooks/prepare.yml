@@ -6,9 +6,12 @@
 #
 # Variables: nodenet_hosts; those of the roles metal.nodenet.node and metal.nodenet.prerequisites.
 - name: Prepare
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   become: true
+  vars_files:
+    - vars/hosts.yml
   tasks:
     - name: Warn about misspelled variables
       metal.nodenet.change_step:

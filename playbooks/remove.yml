@@ -8,11 +8,14 @@
 # Variables: nodenet_hosts; nodenet_serial, see apply.yml; those of the role metal.nodenet.node, with the same values as
 # for apply.yml.
 - name: Remove
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   become: true
   any_errors_fatal: true
   serial: "{{ nodenet_serial | default([1, '20%', '100%']) }}"
+  vars_files:
+    - vars/hosts.yml
   tasks:
     - name: Start the batch
       metal.nodenet.change_step:

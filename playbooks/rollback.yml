@@ -1,15 +1,21 @@
 ---
-# Restores the state before the last confirmed apply on all nodes. If a guard is armed on a node, restores the state
-# before the run that armed it. Ends with a table of what happened on each node.
+# Undoes one run of apply.yml, confirmed or not, on the nodes that it has changed. All other nodes stay as they are. If
+# the run is already rolled back, nothing changes. Ends with a table that has the run and its time for each node.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.rollback
 #
-# Variables: nodenet_hosts; node_state_dir of the nodes.
+# Variables: nodenet_hosts and nodenet_dir as in plan.yml; node_state_dir of the nodes; and
+#
+#   nodenet_rollback_run  newest (default): the newest run on any of the nodes. All nodes must be reachable
+#                         the id of a run, as apply.yml and this playbook print it
+#                         last_per_node: the last change of each node, even if these are different runs
 - name: Roll back
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   become: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   tasks:
     - name: Start the run
@@ -17,11 +23,28 @@
         step: start
       run_once: true
 
+    - name: Read the runs of the node
+      metal.nodenet.commit_guard:
+        state: gathered
+        state_dir: "{{ fleet_state_dir }}"
+      register: fleet_status
+
+    - name: Select the run
+      metal.nodenet.change_step:
+        step: select_run
+      vars:
+        fleet_wanted_run: "{{ nodenet_rollback_run | default('newest') }}"
+      run_once: true
+      register: fleet_selection
+
     - name: Roll back
       metal.nodenet.commit_guard:
         state: rolled_back
+        run_id: "{{ fleet_selection.choices[inventory_hostname].run_id or omit }}"
+        undo_confirmed: true
         state_dir: "{{ fleet_state_dir }}"
       register: fleet_rollback
+      when: fleet_selection.choices[inventory_hostname].undo
 
     - name: Record the outcome
       metal.nodenet.change_step:

@@ -26,10 +26,12 @@
 # The options of kube-proxy and Felix are detected. To override one, set its variable of the role metal.nodenet.node,
 # such as kube_nat_masquerade_all. The variables of plan.yml that select and check objects apply here too.
 - name: Read the cluster
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) if groups['all'] else 'localhost' }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   any_errors_fatal: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true
@@ -41,10 +43,12 @@
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
 - name: Audit all nodes
-  hosts: "{{ nodenet_hosts | default(groups | metal.nodenet.node_hosts) }}"
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
   gather_facts: false
   become: true
   vars_files:
+    - vars/hosts.yml
     - vars/fleet.yml
   vars:
     fleet_ignore_plan: true

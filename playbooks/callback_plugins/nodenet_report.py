@@ -9,9 +9,12 @@ playbooks in the directory above.
 
 from __future__ import annotations
 
+import atexit
 from typing import Any
 
 from ansible.plugins.callback import CallbackBase
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.armed_guards import ArmedGuards
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.outcomes import (
     FAILED,
     UNREACHABLE,
@@ -39,7 +42,11 @@ class CallbackModule(CallbackBase):
         super().__init__(*arguments, **options)
         self._report = ""
         self._outcomes: Outcomes | None = None
+        self._guards = ArmedGuards()
+        self._notes: list[str] = []
         output.printed_at_end = True
+        # After Ctrl-C, Ansible calls no callback.
+        atexit.register(self._print_interrupted)
 
     def v2_runner_on_ok(self, result: Any) -> None:
         """Keep the report of this task, or record what it has changed."""
@@ -61,16 +68,33 @@ class CallbackModule(CallbackBase):
 
     def v2_playbook_on_stats(self, _stats: Any) -> None:
         """Print the tables below the recap."""
+        self._print()
+
+    def _print_interrupted(self) -> None:
         if self._outcomes:
-            self._display.display(self._outcomes.format(self._display.columns))
+            self._notes.append("The playbook was interrupted. A task that had started may still end on its node.")
+            self._print()
+
+    def _print(self) -> None:
+        if self._outcomes:
+            # The notes are not wrapped like the table, so that their commands can be pasted.
+            notes = [*self._notes, *self._guards.describe()]
+            if notes:
+                output.show("\n".join([*map(printable, notes), "", ""]))
+            output.show(self._outcomes.format(self._display.columns))
         if self._report:
-            self._display.display(self._report)
-        self._report, self._outcomes = "", None
+            output.show(self._report)
+        self._report, self._outcomes, self._guards, self._notes = "", None, ArmedGuards(), []
 
     def _record(self, result: Any, failure: str = "") -> None:
         if self._outcomes is None:
             return
         host, content = result._host.get_name(), result._result
+        if result._task.action == "metal.nodenet.commit_guard" and failure != UNREACHABLE:
+            self._guards.task_ended(host, result._task.args.get("state"), {**content, "failed": bool(failure)},
+                                    bool(result._task.check_mode))
+        if _is_step(result):
+            self._notes += content.get("notes", ())
         if _is_step(result) and "outcome" in content:
             self._outcomes.host_ended(host, Outcome(*content["outcome"]))
         elif not result._task.run_once or failure == UNREACHABLE:

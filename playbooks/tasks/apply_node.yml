@@ -29,6 +29,23 @@
       ansible.builtin.include_tasks: change_node.yml
       when: fleet_decision.writes
 
+    # The rules may be right only until the guard of another run expires.
+    - name: Check that no other run has a guard armed
+      when: fleet_commit_confirm and not fleet_decision.writes
+      block:
+        - name: Read the guard
+          metal.nodenet.commit_guard:
+            state: gathered
+            state_dir: "{{ fleet_state_dir }}"
+          register: fleet_status
+
+        - name: Fail if a guard is armed
+          ansible.builtin.fail:
+            msg: >-
+              the node has the desired rules, but it is guarded by run {{ fleet_status.status.guard.run_id }}. Unless
+              that run is confirmed, the node rolls back at {{ fleet_status.status.guard.deadline }}
+          when: fleet_status.status.guard is not none
+
     - name: Enable restoring after reboots and flushes
       ansible.builtin.import_role:
         name: metal.nodenet.node

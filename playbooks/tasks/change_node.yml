@@ -5,7 +5,7 @@
   metal.nodenet.commit_guard:
     state: armed
     run_id: "{{ fleet_run_id }}"
-    timeout: "{{ nodenet_commit_confirm_timeout | default(120) }}"
+    timeout: "{{ fleet_guard_timeout }}"
     state_dir: "{{ fleet_state_dir }}"
   register: fleet_guard
   when: fleet_commit_confirm

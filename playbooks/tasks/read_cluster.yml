@@ -1,9 +1,6 @@
 ---
 # Reads the cluster's objects once for all nodes, and saves them as a snapshot on the controller.
 
-- name: Stop if the inventory is empty
-  ansible.builtin.import_tasks: check_inventory.yml
-
 - name: Save a snapshot
   ansible.builtin.import_tasks: snapshot.yml
 

@@ -29,6 +29,7 @@ fleet_check_options:
   refuse: "{{ nodenet_refuse | default([]) }}"
   review: "{{ fleet_by_plan and fleet_current_endpoints }}"
 fleet_commit_confirm: "{{ nodenet_commit_confirm | default(true) | bool }}"
+fleet_guard_timeout: "{{ nodenet_commit_confirm_timeout | default(120) }}"
 # The modules save their results and errors for the report, below Ansible's temporary directory.
 nodenet_results_dir: "{{ '' if fleet_applying | default(false) else 'nodenet-results' }}"
 nodenet_results_only: true

@@ -6,9 +6,7 @@
 from __future__ import annotations
 
 import json
-import secrets
 from collections.abc import Callable
-from datetime import datetime, timezone
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
@@ -21,13 +19,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import
 from ansible_collections.metal.nodenet.plugins.modules.change_step import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import prefix_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes, runs
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import rollback_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.enforce import EnforcedPlan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import probe_steps
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import read_context
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError, read_results
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of, results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 
@@ -47,9 +47,10 @@ class ActionModule(ActionBase):
         warn_about_unknown(self._variables)
         step = self.validate_argument_spec(argument_spec=_ARGUMENTS)[1]["step"]
         steps: dict[str, Callable[[], dict[str, Any]]] = {
-            "check_variables": dict, "start": self._start, "check_input": self._check_input,
-            "check_nodes": self._check_nodes, "decide": self._decide, "applied": self._applied,
-            "rolled_back": self._rolled_back, "removed": self._completed, "connect": self._connect}
+            "check_variables": dict, "start": self._start, "start_apply": self._start_apply,
+            "check_input": self._check_input, "check_nodes": self._check_nodes, "decide": self._decide,
+            "applied": self._applied, "select_run": self._select_run, "rolled_back": self._rolled_back,
+            "removed": self._completed, "connect": self._connect}
         if step not in steps:
             raise AnsibleActionFail(f"step: {step!r} is not one of {', '.join(steps)}")
         try:
@@ -67,9 +68,20 @@ class ActionModule(ActionBase):
 
     def _start(self) -> dict[str, Any]:
         batch, hosts = self._value("ansible_play_batch"), self._value("ansible_play_hosts_all")
-        Display().display(f"{compact_hosts(batch)}: {len(batch)} of {len(hosts)} nodes")
-        return {"run_id": f"{datetime.now(timezone.utc):%Y%m%dT%H%M%SZ}-{secrets.randbelow(10**6):06}",
-                "hosts": list(hosts) if hosts[0] in batch else []}
+        show(f"{compact_hosts(batch)}: {len(batch)} of {len(hosts)} nodes")
+        return {"hosts": list(hosts) if hosts[0] in batch else []}
+
+    def _start_apply(self) -> dict[str, Any]:
+        result, run_id = self._start(), runs.new_run_id()
+        if self._has_guard():
+            # A controller that is killed cannot say this later.
+            show(f"This is run {run_id}. If it is interrupted, a node that is not confirmed rolls back "
+                 f"{self._value('fleet_guard_timeout')} seconds after its change began. To undo the whole run:\n"
+                 f"  {rollback_command(run_id)}")
+        return {**result, "run_id": run_id}
+
+    def _has_guard(self) -> bool:
+        return bool(self._value("fleet_commit_confirm")) and not self._task.check_mode
 
     def _check_input(self) -> dict[str, Any]:
         self._probes()
@@ -99,7 +111,15 @@ class ActionModule(ActionBase):
         problem = plan and plan.node_problem(self._value("inventory_hostname"), results)
         if problem:
             return {"failed": True, "refused": True, "msg": problem}
-        return {"writes": any(one.get("changed") for one in results.values()), "probes": self._probes()}
+        writes = any(one.get("changed") for one in results.values())
+        if writes and self._has_guard():
+            try:
+                runs.save_last_run(self._value("fleet_dir"), self._value("fleet_run_id"),
+                                   self._value("inventory_hostname"))
+            except OSError as error:
+                Display().warning(f"nodenet_dir: the run cannot be noted in {self._value('fleet_dir')}: "
+                                  f"{error.strerror}. A rollback with --limit must name it in nodenet_rollback_run")
+        return {"writes": writes, "probes": self._probes()}
 
     def _applied(self) -> dict[str, Any]:
         error = self._value("fleet_error")
@@ -133,12 +153,37 @@ class ActionModule(ActionBase):
         changed = [name for name, one in self._results().items() if one.get("changed")]
         return {"outcome": [outcomes.CHANGED if changed else outcomes.UNCHANGED, ", ".join(changed)]}
 
+    def _select_run(self) -> dict[str, Any]:
+        hosts, read = self._value("ansible_play_hosts_all"), self._value("ansible_play_hosts")
+        fleet = runs.FleetRuns({host: self._variables["hostvars"][host]["fleet_status"] for host in read})
+        selected, notes = str(self._value("fleet_wanted_run")), []
+        try:
+            if selected == runs.NEWEST:
+                left_out = set(self._value("groups")["all"]) - set(hosts) if self._value("ansible_limit") else set()
+                selected = fleet.newest(set(hosts) - set(read),
+                                        runs.last_run_on(self._value("fleet_dir"), left_out) if left_out else "")
+                notes.append(f"The newest run{' within --limit' if left_out else ''} is {fleet.describe(selected)}.")
+            choices = fleet.choose(selected)
+        except runs.SelectionError as error:
+            notes = [f"{error} No node was changed."]
+            if error.run_id:
+                target = "the last change of each node" if error.run_id == runs.LAST_PER_NODE else "that run"
+                notes += [f"To undo {target}:", f"  {rollback_command(error.run_id)}"]
+            return {"failed": True, "msg": "\n".join(notes), "notes": notes,
+                    "outcomes": [[outcomes.NOT_REACHED, "", list(read)]]}
+        if not any(choice.undo for choice in choices.values()):
+            notes.append("There is nothing to roll back. To undo an earlier run, name it in nodenet_rollback_run.")
+        return {"choices": {host: choice._asdict() for host, choice in choices.items()}, "notes": notes}
+
     def _rolled_back(self) -> dict[str, Any]:
         result = self._value("fleet_rollback")
+        choice = runs.Choice(**self._variables["fleet_selection"]["choices"][self._value("inventory_hostname")])
+        if not choice.undo:
+            return {"outcome": [outcomes.UNCHANGED, choice.details]}
+        details = f"{choice.details}: {', '.join(result['restored']) or 'nothing to restore'}"
         if not result["changed"]:
-            return {"outcome": [outcomes.UNCHANGED, ""]}
-        return {"outcome": [outcomes.CHANGED if self._task.check_mode else outcomes.ROLLED_BACK,
-                            ", ".join(result["restored"])]}
+            return {"outcome": [outcomes.UNCHANGED, details]}
+        return {"outcome": [outcomes.CHANGED if self._task.check_mode else outcomes.ROLLED_BACK, details]}
 
     def _plan(self) -> EnforcedPlan | None:
         if not self._value("fleet_by_plan"):

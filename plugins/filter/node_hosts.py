@@ -5,9 +5,30 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import node_hosts
+from ansible import context
+from ansible.errors import AnsibleFilterError
+from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.plugin_utils import kubespray
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import pattern_problem
+
+
+def node_hosts(groups: Mapping[str, Sequence[str]], pattern: Any = None, required: bool = False,
+               is_slice: bool = False) -> Any:
+    """Return the pattern of the user, or else one for all nodes."""
+    # These options run no play, so earlier plays have not added their hosts.
+    if required and not any(context.CLIARGS.get(name) for name in ("syntax", "listtasks", "listtags", "listhosts")):
+        problem = "" if pattern is None else pattern_problem(groups, pattern, context.CLIARGS.get("subset"))
+        if not groups["all"] and (problem or pattern is None):
+            raise AnsibleFilterError("The inventory has no hosts. If Ansible could not read it, a warning above shows "
+                                     "the reason")
+        if problem and not is_slice:
+            raise AnsibleFilterError(f"{problem}. Correct it, or set nodenet_slice: true in a slice of a job")
+        if problem:
+            Display().warning(f"{problem}. This is no error, because the run is a slice")
+    return kubespray.node_hosts(groups) if pattern is None else pattern
 
 
 class FilterModule:

@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats impor
     GUARD_RECORD,
     LAST_APPLIED,
     ROLLBACK_SNAPSHOT,
+    RUN_HISTORY,
 )
 
 DEFAULT_PATH = "/var/lib/nodenet"
@@ -48,7 +49,7 @@ LOG = "guard.log"
 #: The format of the JSON files in each folder, and of those that have their own.
 _FORMATS = {APPLIED: LAST_APPLIED, PENDING: LAST_APPLIED, GUARD: GUARD_RECORD, PREVIOUS: GUARD_RECORD,
             FOLLOW: FOLLOW_OPTIONS, CACHE: CACHED_RESULT}
-_FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS}
+_FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWED_OBJECTS, "history.json": RUN_HISTORY}
 #: Prefix of temporary files.
 _TEMPORARY = ".new-"
 

@@ -34,7 +34,7 @@ options:
         cannot be reached after the change is not confirmed.
       - V(rolled_back) rolls back the run O(run_id), or the run whose guard is armed. If no guard is armed and O(run_id)
         is not set, it restores the state before the last confirmed run that changed something.
-      - V(gathered) returns the guard and the saved data of the node in RV(status).
+      - V(gathered) returns the guard and the saved data of the node in RV(status), and its recent runs in RV(runs).
     type: str
     choices: [armed, confirmed, rolled_back, gathered]
     required: true
@@ -43,6 +43,13 @@ options:
       - Unique name of the run. Use the same name for all tasks of the run, and the option C(guard) of the modules.
       - Up to 64 letters, digits, C(_), C(.) and C(-). Required for O(state=armed) and O(state=confirmed).
     type: str
+  undo_confirmed:
+    description:
+      - Whether O(state=rolled_back) also undoes the run O(run_id) after its confirmation. The task fails if a later run
+        has changed the node or has a guard armed. A node that the run has not changed stays as it is.
+    type: bool
+    default: false
+    version_added: 0.3.0
   timeout:
     description:
       - Seconds between arming and the rollback, from 5 to 86400. The run and its tests must finish in this time.
@@ -110,7 +117,13 @@ EXAMPLES = r"""
         state: confirmed
         run_id: change-4711
 
-- name: Restore the state before the last change
+- name: Undo that change on the nodes that have it
+  metal.nodenet.commit_guard:
+    state: rolled_back
+    run_id: change-4711
+    undo_confirmed: true
+
+- name: Restore the state before the last change of each node, whichever run has made it
   metal.nodenet.commit_guard:
     state: rolled_back
 """
@@ -126,6 +139,7 @@ guard:
     deadline: 2026-11-29 23:06:05 UTC
     timer: systemd
     controller: admin@control
+    state_dir: /var/lib/nodenet
 restored:
   description: What the rollback restores, which are tables, sets and last-applied configurations.
   returned: for O(state=rolled_back)
@@ -142,6 +156,28 @@ messages:
   returned: for O(state=rolled_back)
   type: list
   elements: str
+runs:
+  description: The recent runs with a guard, oldest first, except those that were confirmed without a change.
+  returned: for O(state=gathered)
+  type: list
+  elements: dict
+  contains:
+    run_id:
+      description: The name of the run. It is empty if an earlier release has not stored it.
+      type: str
+    since:
+      description: When the guard was armed, in seconds since 1970.
+      type: float
+    outcome:
+      description: V(armed), V(confirmed) or V(rolled_back).
+      type: str
+    has_snapshot:
+      description: Whether the node has the state before this run.
+      type: bool
+clock:
+  description: The time of the node, in seconds since 1970.
+  returned: for O(state=gathered)
+  type: float
 status:
   description: The guard and the saved data of the node.
   returned: for O(state=gathered)
@@ -199,6 +235,7 @@ def main() -> None:
             **agent_arguments(),
             "state": {"type": "str", "choices": list(STATES), "required": True},
             "run_id": {"type": "str"},
+            "undo_confirmed": {"type": "bool", "default": False},
             "timeout": {"type": "int", "default": 120},
             "lock_timeout": {"type": "int", "default": 10},
             "diff_limit": {"type": "int", "default": 5000},

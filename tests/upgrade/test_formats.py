@@ -33,6 +33,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import Sta
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import LogEntry
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import Collected
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import save_last_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import audit_data
 from support.builders import service
@@ -41,6 +42,7 @@ from upgrade.record import record, stored_files
 
 FILES = {
     "*/snapshot.json": formats.ROLLBACK_SNAPSHOT, "applied/*": formats.LAST_APPLIED, "pending/*": formats.LAST_APPLIED,
+    "guard/history.json": formats.RUN_HISTORY, "last-run.json": formats.LAST_RUN,
     "guard/*": formats.GUARD_RECORD, "previous/*": formats.GUARD_RECORD, "result-*": formats.CACHED_RESULT,
     "*.json.gz": formats.CLUSTER_SNAPSHOT, "plan.json": formats.PLAN, "snapshots/last.json": formats.LAST_SERVICES,
     "verify.json": formats.AUDIT_REPORT, "pods.json": formats.POD_NAMES}
@@ -72,6 +74,7 @@ def current_formats(folder):
             one.module(services=[service()], state_dir=str(folder / "state/other"))
     audit = Audit({"node1": Verdict("1.36", (finding("stale", "kube_nat_chains", "stale", ["default/web"]),))})
     (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
+    save_last_run(str(folder / ".nodenet"), "run-3", "node1")
     found = {one.name: set() for one in vars(formats).values() if isinstance(one, formats.Format)}
     for path in stored_files(folder).values():
         kind = next(one for pattern, one in FILES.items() if path.match(pattern))

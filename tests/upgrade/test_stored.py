@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import sys
 import time
@@ -81,6 +82,25 @@ def test_the_armed_run_and_the_one_before_it_are_rolled_back(old):
     old.reboot()
     old.agent.ok("restore")
     old.check_has(1)
+
+
+def test_the_runs_of_a_node_without_a_history_have_their_names(old):
+    def runs():
+        return [(run["run_id"], run["outcome"], run["has_snapshot"]) for run in old.agent.guard("gathered")["runs"]]
+
+    assert runs() == [("run-2", "confirmed", True), ("run-3", "armed", True)]
+    old.guard("rolled_back", "run-3")
+    assert runs() == [("run-2", "confirmed", True), ("run-3", "rolled_back", False)]
+    assert old.agent.guard("rolled_back", "run-2", undo_confirmed=True)["changed"]
+    old.check_has(1)
+
+
+@FIRST
+@pytest.mark.parametrize(("outcome", "names"), [("rolled_back", ["", "run-2", "run-3"]), ("confirmed", ["", "run-3"])])
+def test_a_snapshot_is_not_taken_for_that_of_a_later_run(old, outcome, names):
+    old.edit("state/guard/last.json", outcome=outcome)
+    os.utime(old.agent.folder / "previous", (time.time() - 60,) * 2)
+    assert [run["run_id"] for run in old.agent.guard("gathered")["runs"]] == names
 
 
 def test_a_reboot_under_the_guard_restores_the_confirmed_state(old):

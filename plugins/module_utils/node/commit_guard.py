@@ -6,13 +6,14 @@
 from __future__ import annotations
 
 import contextlib
+import time
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_to_completion
-from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard, rollback
+from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard, history, rollback
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.confirm import (
     confirm,
     finish_confirmation,
@@ -42,6 +43,7 @@ class GuardOptions:
     state_dir: StateDir
     #: Empty if the option is not set.
     run_id: str
+    undo_confirmed: bool
     timeout: int
     lock_timeout: int
     diff_limit: int
@@ -57,8 +59,9 @@ class GuardOptions:
             raise StateError(f"timeout: {params['timeout']} seconds is out of range. Use {_MIN_TIMEOUT} to "
                              f"{_MAX_TIMEOUT} seconds.")
         check_numbers(params["lock_timeout"], params["diff_limit"])
-        return cls(check_mode, StateDir(params["state_dir"]), params["run_id"] or "", params["timeout"],
-                   params["lock_timeout"], params["diff_limit"], params["controller"], SentAgent.from_params(params))
+        return cls(check_mode, StateDir(params["state_dir"]), params["run_id"] or "", params["undo_confirmed"],
+                   params["timeout"], params["lock_timeout"], params["diff_limit"], params["controller"],
+                   SentAgent.from_params(params))
 
 
 def run(params: Mapping[str, Any], check_mode: bool, warn: Warn) -> Result:
@@ -75,8 +78,9 @@ def _arm(options: GuardOptions, warn: Warn) -> Result:
         current = guard.read_armed(state_dir)
         if current is not None and not current.expired:
             if current.run_id == options.run_id:
-                return {"changed": False, "guard": current.as_result()}
-            raise StateError(guard.guarded_by(current))
+                return {"changed": False, "guard": current.as_result(state_dir)}
+            raise ReconcileError(guard.guarded_by(state_dir, current),
+                                 {"changed": False, "guard": current.as_result(state_dir)})
         if current is not None:
             warn(f"the guard of {current.describe()} has expired, but its timer did not roll back. The node is rolled "
                  "back now.")
@@ -85,7 +89,7 @@ def _arm(options: GuardOptions, warn: Warn) -> Result:
         agent = install(state_dir, options.agent)
         rollback.finish(state_dir, warn, "the guard had expired, but its timer did not roll back")
         new = rollback.arm(state_dir, options.run_id, options.timeout, agent, options.controller, options.lock_timeout)
-        return {"changed": True, "guard": new.as_result()}
+        return {"changed": True, "guard": new.as_result(state_dir)}
 
 
 def _confirm(options: GuardOptions, _warn: Warn) -> Result:
@@ -101,7 +105,7 @@ def _confirm(options: GuardOptions, _warn: Warn) -> Result:
             raise StateError(_why_not_armed(options, current))
         if not options.check_mode:
             confirm(state_dir, current)
-        return {"changed": True, "guard": current.as_result()}
+        return {"changed": True, "guard": current.as_result(state_dir)}
 
 
 def _roll_back(options: GuardOptions, _warn: Warn) -> Result:
@@ -111,7 +115,8 @@ def _roll_back(options: GuardOptions, _warn: Warn) -> Result:
         if not options.check_mode:
             finish_confirmation(state_dir)
         current = guard.read_armed(state_dir)
-        if options.run_id and (current is None or current.run_id != options.run_id):
+        is_armed = current is not None and current.run_id == options.run_id
+        if options.run_id and not is_armed and not (options.undo_confirmed and _is_last_change(options, current)):
             return _not_rolled_back(options, current)
         if current is not None:
             steps = rollback.plan_rollback(state_dir, options.lock_timeout)
@@ -120,7 +125,7 @@ def _roll_back(options: GuardOptions, _warn: Warn) -> Result:
             steps, configurations = rollback.plan_previous(state_dir, options.lock_timeout)
             restored = [*describe_steps(steps), *rollback.describe_configurations(configurations)]
         result: Result = {"changed": bool(restored or current), "restored": restored,
-                          "guard": current.as_result() if current else None,
+                          "guard": current.as_result(state_dir) if current else None,
                           "diff": diff_steps(steps, options.diff_limit)}
         messages: list[str] = []
         if not options.check_mode and (restored or current or guard.is_rolling_back(state_dir)):
@@ -137,7 +142,8 @@ def _roll_back(options: GuardOptions, _warn: Warn) -> Result:
 
 def _gather(options: GuardOptions, _warn: Warn) -> Result:
     """Return the status of the node."""
-    return {"changed": False, "status": guard.status(options.state_dir)}
+    return {"changed": False, "status": guard.status(options.state_dir), "runs": history.as_result(options.state_dir),
+            "clock": time.time()}
 
 
 STATES: dict[str, Callable[[GuardOptions, Warn], Result]] = {
@@ -152,7 +158,23 @@ def _lock(options: GuardOptions, create: bool = False) -> contextlib.AbstractCon
 
 
 def _why_not_armed(options: GuardOptions, current: ArmedGuard | None) -> str:
-    return guard.guarded_by(current) if current else guard.why_not_armed(options.state_dir, options.run_id)
+    if current:
+        return guard.guarded_by(options.state_dir, current)
+    return guard.why_not_armed(options.state_dir, options.run_id)
+
+
+def _is_last_change(options: GuardOptions, current: ArmedGuard | None) -> bool:
+    """Return True if the run is the last confirmed one. Raises ``StateError`` if a later run is in the way."""
+    runs = history.read(options.state_dir)
+    change = history.last_change(runs)
+    if change is None or not any(run.run_id == options.run_id and run.outcome == guard.CONFIRMATION for run in runs):
+        return False
+    if change.run_id != options.run_id:
+        raise StateError(f"run_id: run {options.run_id} cannot be undone, because run {change.run_id} has changed the "
+                         "node since.")
+    if current is not None:
+        raise StateError(guard.guarded_by(options.state_dir, current))
+    return change.outcome == guard.CONFIRMATION
 
 
 def _undo(options: GuardOptions, current: ArmedGuard | None, log: Callable[[str], None]) -> bool:
@@ -166,7 +188,6 @@ def _undo(options: GuardOptions, current: ArmedGuard | None, log: Callable[[str]
 def _not_rolled_back(options: GuardOptions, current: ArmedGuard | None) -> Result:
     """Return the result for a run without a guard: it never wrote, or it was rolled back. Fail if it was confirmed."""
     outcome, at, _reason = guard.last_outcome(options.state_dir, options.run_id)
-    if outcome == guard.CONFIRMATION:
-        raise StateError(f"run {options.run_id} was confirmed at {at}. Leave out run_id to undo the last confirmed "
-                         "run.")
+    if outcome == guard.CONFIRMATION and not options.undo_confirmed:
+        raise StateError(f"run {options.run_id} was confirmed at {at}. Set undo_confirmed: true to undo it.")
     return {"changed": False, "restored": [], "diff": [], "messages": [_why_not_armed(options, current)]}

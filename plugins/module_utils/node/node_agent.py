@@ -97,7 +97,7 @@ def _absent(state_dir: StateDir, check_mode: bool, warn: Callable[[str], None]) 
 def _check_no_guard(state_dir: StateDir) -> None:
     armed = guard.read_armed(state_dir)
     if armed is not None:
-        raise StateError(guard.guarded_by(armed))
+        raise StateError(guard.guarded_by(state_dir, armed))
     guard.check_no_rollback(state_dir)
 
 

@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import
 LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied])
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [version_1.rollback_snapshot])
 GUARD_RECORD = Format("guard record")
+RUN_HISTORY = Format("run history")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
 CACHED_RESULT = Format("cached result", [lambda _old: {}])
 FOLLOW_OPTIONS = Format("follow options", [version_1.follow_options])
@@ -25,11 +26,12 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict], key="nodenet_format")
 PLAN = Format("plan", [version_1.plan], key="plan_format")
 AUDIT_REPORT = Format("audit report", key="verify_format")
 LAST_SERVICES = Format("services of the last snapshot")
+LAST_RUN = Format("last run")
 COLLECTED_NODE = Format("collected node")
 POD_NAMES = Format("pod names")
 
 #: The version of each format that the node agent reads.
 AGENT_FORMATS = {one.name: one.version for one in (
-    LAST_APPLIED, ROLLBACK_SNAPSHOT, GUARD_RECORD, FOLLOW_OPTIONS, RUNTIME_RECORD, CLUSTER_SNAPSHOT)}
+    LAST_APPLIED, ROLLBACK_SNAPSHOT, GUARD_RECORD, RUN_HISTORY, FOLLOW_OPTIONS, RUNTIME_RECORD, CLUSTER_SNAPSHOT)}
 #: The file in the archive of a node agent that has its ``AGENT_FORMATS``.
 AGENT_MANIFEST = "formats.json"

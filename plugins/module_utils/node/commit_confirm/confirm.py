@@ -9,7 +9,7 @@ This is separate from ``rollback.py`` because every module loads it: a run first
 from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.node import last_applied
-from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard, timer
+from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard, history, timer
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.guard import ArmedGuard
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
@@ -37,7 +37,10 @@ def finish_confirmation(state_dir: StateDir) -> None:
             state_dir.remove(PENDING, name)
         else:
             state_dir.move((PENDING, name), (APPLIED, name))
-    if state_dir.exists(*guard.WRITTEN):
+    has_written = state_dir.exists(*guard.WRITTEN)
+    history.add(state_dir, history.Run(run_id, confirmed.get("since", 0.0),
+                                       guard.CONFIRMATION if has_written else history.UNCHANGED))
+    if has_written:
         if state_dir.exists(*guard.SNAPSHOT):
             state_dir.move(guard.SNAPSHOT, guard.PREVIOUS_SNAPSHOT)
         state_dir.move(guard.WRITTEN, guard.PREVIOUS_WRITTEN)

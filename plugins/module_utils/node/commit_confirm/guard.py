@@ -6,9 +6,11 @@
 from __future__ import annotations
 
 import re
+import shlex
 import time
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent import agent_path
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import FOLLOW_STATUS, read_runtime_file
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
@@ -63,10 +65,10 @@ class ArmedGuard(NamedTuple):
         controller = f" from {self.controller}" if self.controller else ""
         return f"run {self.run_id}{controller} since {format_time(self.since)}, until {format_time(self.deadline)}"
 
-    def as_result(self) -> dict[str, Any]:
+    def as_result(self, state_dir: StateDir) -> dict[str, Any]:
         """Return the guard as modules do."""
         return {"run_id": self.run_id, "armed_since": format_time(self.since), "deadline": format_time(self.deadline),
-                "timer": self.timer, "controller": self.controller}
+                "timer": self.timer, "controller": self.controller, "state_dir": state_dir.path}
 
 
 def format_time(seconds: float) -> str:
@@ -104,7 +106,7 @@ def begin_write(state_dir: StateDir, run_id: str | None, module: str) -> None:
             raise StateError(f"guard: {why_not_armed(state_dir, run_id)}")
         return
     if armed.run_id != run_id:
-        raise StateError(f"guard: {guarded_by(armed)}")
+        raise StateError(f"guard: {guarded_by(state_dir, armed)}")
     if armed.expired:
         raise StateError(f"guard: the time of run {run_id} was over at {format_time(armed.deadline)}. The node is "
                          "about to roll back. Arm a new guard and run again.")
@@ -121,8 +123,8 @@ def is_rolling_back(state_dir: StateDir) -> bool:
 def check_no_rollback(state_dir: StateDir) -> None:
     """Raise ``StateError`` if a rollback of the last confirmed run was interrupted."""
     if is_rolling_back(state_dir):
-        raise StateError("the rollback of the last confirmed run was interrupted on this node. Finish it first: run "
-                         "commit_guard with state rolled_back, or the node agent with restore.")
+        raise StateError("the rollback of the last confirmed run was interrupted on this node. To finish it, run on "
+                         f"the node: {_agent_command(state_dir, 'restore')}")
 
 
 def read_modules(state_dir: StateDir, path: tuple[str, str]) -> list[str]:
@@ -134,10 +136,16 @@ def read_modules(state_dir: StateDir, path: tuple[str, str]) -> list[str]:
     return names
 
 
-def guarded_by(armed: ArmedGuard) -> str:
+def guarded_by(state_dir: StateDir, armed: ArmedGuard) -> str:
     """Return the message for a run that must wait for the guard of another run."""
-    return (f"this node is guarded by {armed.describe()}. Wait until that run is confirmed or rolled back. Or roll it "
-            f"back now: commit_guard with state rolled_back and run_id {armed.run_id}.")
+    future = ("That time is over, but the node has not rolled back yet" if armed.expired else
+              "Unless that run is confirmed by then, the node rolls back")
+    return (f"this node is guarded by {armed.describe()}. {future}. To roll back now, run on the node: "
+            f"{_agent_command(state_dir, 'roll-back', '--run', armed.run_id)}")
+
+
+def _agent_command(state_dir: StateDir, *words: str) -> str:
+    return shlex.join(["sudo", "python3", agent_path(state_dir), "--state-dir", state_dir.path, *words])
 
 
 def why_not_armed(state_dir: StateDir, run_id: str) -> str:
@@ -168,7 +176,7 @@ def status(state_dir: StateDir) -> dict[str, Any]:
     """Return the status of the node, as ``commit_guard`` and the node agent show it."""
     armed = read_armed(state_dir)
     return {
-        "guard": armed.as_result() if armed else None,
+        "guard": armed.as_result(state_dir) if armed else None,
         "last": state_dir.read_json(*LAST),
         "written": state_dir.exists(*WRITTEN),
         "unfinished": ["confirmation"] * state_dir.exists(*CONFIRMED) + ["rollback"] * is_rolling_back(state_dir),

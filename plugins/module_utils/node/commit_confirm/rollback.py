@@ -23,7 +23,7 @@ from functools import partial
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_to_completion
 from ansible_collections.metal.nodenet.plugins.module_utils.node import last_applied
-from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard, timer
+from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard, history, timer
 from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.confirm import (
     finish_confirmation,
     remove_guard_files,
@@ -62,6 +62,8 @@ _CHECK_SECONDS = 0.5
 def arm(state_dir: StateDir, run_id: str, timeout: int, agent: str, controller: str, lock_timeout: int) -> ArmedGuard:
     """Take a snapshot and start the timer. No guard may be armed. Raises ``NetfilterError``."""
     remove_guard_files(state_dir)
+    # A damaged history must stop the run now, and not in its confirmation.
+    history.read(state_dir)
     write_snapshot(state_dir, take_snapshot(state_dir, lock_timeout), guard.SNAPSHOT)
     now = time.time()
     armed = ArmedGuard(run_id, now, now + timeout, timer.available_timer(), agent, controller)
@@ -95,7 +97,8 @@ def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, loc
     """Undo the run that is armed. Raises ``NetfilterError`` if that fails. The guard stays armed then."""
     log(f"rolling back run {armed.run_id}: {reason}")
     restored = carry_out(plan_rollback(state_dir, lock_timeout, rebooted), log)
-    for action in (partial(guard.write_outcome, state_dir, armed.run_id, guard.ROLLED_BACK, reason),
+    for action in (partial(history.add, state_dir, history.Run(armed.run_id, armed.since, guard.ROLLED_BACK)),
+                   partial(guard.write_outcome, state_dir, armed.run_id, guard.ROLLED_BACK, reason),
                    partial(state_dir.remove, *guard.ARMED),
                    partial(timer.stop, state_dir, armed.timer, armed.run_id),
                    partial(remove_guard_files, state_dir)):
@@ -132,6 +135,10 @@ def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_T
     restored += describe_configurations(configurations)
     for path in guard.ROLLING_BACK_FILES:
         state_dir.remove(*path)
+    try:
+        history.mark_undone(state_dir)
+    except StateError as error:
+        log(f"warning: {error}")
     log(f"the last confirmed run is rolled back; restored: {', '.join(restored) or 'nothing'}")
 
 

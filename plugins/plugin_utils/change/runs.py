@@ -1,0 +1,158 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Names the runs of apply, and selects the one that the playbook rollback undoes."""
+
+from __future__ import annotations
+
+import json
+import os
+import secrets
+import time
+from collections import defaultdict
+from collections.abc import Collection, Mapping
+from datetime import datetime, timezone
+from statistics import median_low
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.guard import ROLLED_BACK, format_time
+from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.history import ARMED
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_RUN
+from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+
+#: The values of ``nodenet_rollback_run`` that are not the id of a run.
+NEWEST = "newest"
+LAST_PER_NODE = "last_per_node"
+
+_ID_TIME = "%Y%m%dT%H%M%SZ"
+_LAST_RUN_FILE = "last-run.json"
+_LISTED_RUNS = 5
+
+Run = Mapping[str, Any]
+
+
+class SelectionError(Exception):
+    """No node may be rolled back. ``run_id``: a run that the user can name to go on."""
+
+    def __init__(self, message: str, run_id: str = "") -> None:
+        super().__init__(message)
+        self.run_id = run_id
+
+
+class Choice(NamedTuple):
+    """What the rollback does on one node."""
+
+    undo: bool
+    #: Empty if the node does not know the name of its last run.
+    run_id: str
+    details: str
+
+
+def new_run_id() -> str:
+    """Return an id that begins with the time of the controller."""
+    return f"{datetime.now(timezone.utc):{_ID_TIME}}-{secrets.randbelow(10**6):06}"
+
+
+def save_last_run(folder: str, run_id: str, host: str) -> None:
+    """Note on the controller that a run changes a host, for a rollback that ``--limit`` keeps away from that host."""
+    path = os.path.join(folder, _LAST_RUN_FILE)
+    os.makedirs(folder, mode=0o700, exist_ok=True)
+    LAST_RUN.check_replaceable(path)
+    write_private(path, json.dumps(LAST_RUN.stamp({"run_id": run_id, "host": host})).encode())
+
+
+def last_run_on(folder: str, hosts: Collection[str]) -> str:
+    """Return the id of this controller's last run if it was noted for one of these hosts. Raises ``StateError``."""
+    path = os.path.join(folder, _LAST_RUN_FILE)
+    try:
+        with open(path, encoding="utf-8") as file:
+            last = LAST_RUN.read(json.load(file), path)
+        return str(last["run_id"]) if last["host"] in hosts else ""
+    except (FileNotFoundError, NotADirectoryError):
+        return ""
+    except (ValueError, KeyError) as error:
+        raise StateError(f"{path} is damaged: {error!r}. Remove it") from None
+
+
+class FleetRuns:
+    """The runs of all nodes that were read. ``gathered``: the result of ``commit_guard`` by host."""
+
+    def __init__(self, gathered: Mapping[str, Mapping[str, Any]]) -> None:
+        self._runs: dict[str, list[Run]] = {host: list(result["runs"]) for host, result in gathered.items()}
+        now, times = time.time(), defaultdict(list)
+        for host, runs in self._runs.items():
+            for run in runs:
+                # A node whose clock is wrong still knows how long ago a run was.
+                times[run["run_id"]].append(now - (gathered[host]["clock"] - run["since"]))
+        times.pop("", None)
+        #: By run id: the time of the controller if the id has it, and that of the nodes.
+        self._times = {run_id: (_time_in(run_id) or median_low(seen), median_low(seen))
+                       for run_id, seen in times.items()}
+
+    def describe(self, run_id: str) -> str:
+        """Return the name and the time of a run."""
+        return f"run {run_id} of {format_time(self._times[run_id][0])}" if run_id else "a run of an earlier release"
+
+    def newest(self, unread: Collection[str] = (), elsewhere: str = "") -> str:
+        """Return the id of the newest run, also if it is rolled back. Raises ``SelectionError`` if that is unknown.
+
+        ``unread``: hosts that could not be read. ``elsewhere``: a run on a host that ``--limit`` leaves out.
+        """
+        # The order on a node is certain. Times decide only between runs that no node has seen both of.
+        followed = {run["run_id"] for runs in self._runs.values() for run in runs
+                    if run["run_id"] != runs[-1]["run_id"]}
+        newest = max(self._times.keys() - followed or self._times, key=self._times.__getitem__, default="")
+        known = f" The newest run on the other nodes is {self.describe(newest)}." if newest else ""
+        if unread:
+            raise SelectionError(f"{compact_hosts(list(unread))} could not be read, and may have a newer run.{known}",
+                                 newest)
+        if not newest and any(self._runs.values()):
+            raise SelectionError("The nodes do not know the name of their last run.", LAST_PER_NODE)
+        if not newest:
+            raise SelectionError("There is no previous state to roll back to: no run with a guard has changed a node.")
+        if elsewhere not in self._times and _time_in(elsewhere) >= int(self._times[newest][0]):
+            raise SelectionError(f"The newest run, {elsewhere}, was on nodes that --limit leaves out.{known}", newest)
+        return newest
+
+    def choose(self, selected: str) -> dict[str, Choice]:
+        """Return what to do on each node to undo a run, or ``LAST_PER_NODE``. Raises ``SelectionError``."""
+        if selected != LAST_PER_NODE and selected not in self._times:
+            recent = sorted(self._times, key=self._times.__getitem__, reverse=True)[:_LISTED_RUNS]
+            raise SelectionError(f"nodenet_rollback_run: no node that was read has the run {selected!r}. Use one of "
+                                 f"{', '.join([NEWEST, LAST_PER_NODE, *recent])}.")
+        choices, blocked = {}, defaultdict(list)
+        for host, runs in self._runs.items():
+            current = next((run for run in reversed(runs) if run["has_snapshot"]), None)
+            run = current if selected == LAST_PER_NODE else next(
+                (run for run in reversed(runs) if run["run_id"] == selected), None)
+            if run is None:
+                choices[host] = Choice(False, "", self._describe_kept(runs))
+            elif run["outcome"] == ROLLED_BACK:
+                choices[host] = Choice(False, "", f"{self.describe(run['run_id'])} is already rolled back")
+            elif run is current:
+                choices[host] = Choice(True, run["run_id"], self.describe(run["run_id"]))
+            elif current and run["has_snapshot"]:
+                blocked[f"the guard of run {current['run_id']} is armed; roll that run back first"].append(host)
+            else:
+                blocked["the state before it is gone, because a node stores only that of its last change"].append(host)
+        if blocked:
+            reasons = " ".join(f"On {compact_hosts(hosts)}, {reason}." for reason, hosts in blocked.items())
+            raise SelectionError(f"Not all nodes can undo {self.describe(selected)}. {reasons} To undo it on the other "
+                                 "nodes, leave these out with --limit.")
+        return choices
+
+    def _describe_kept(self, runs: list[Run]) -> str:
+        kept = next((run for run in reversed(runs) if run["outcome"] != ROLLED_BACK), None)
+        if kept is None:
+            return "has no run to undo"
+        return f"{'is guarded by' if kept['outcome'] == ARMED else 'keeps'} {self.describe(kept['run_id'])}"
+
+
+def _time_in(run_id: str) -> float:
+    """Return the time in an id of ``new_run_id``; 0 for another id."""
+    try:
+        return datetime.strptime(run_id.partition("-")[0], _ID_TIME).replace(tzinfo=timezone.utc).timestamp()
+    except ValueError:
+        return 0

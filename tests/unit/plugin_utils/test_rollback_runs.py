@@ -1,0 +1,77 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Which run the playbook rollback undoes, and on which nodes."""
+
+from __future__ import annotations
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import LAST_PER_NODE, FleetRuns, SelectionError
+
+FIRST, SECOND = "20261201T100000Z-000001", "20261202T100000Z-000002"
+
+
+def entry(run_id, outcome="confirmed", has_snapshot=True, since=0):
+    return {"run_id": run_id, "outcome": outcome, "has_snapshot": has_snapshot, "since": since}
+
+
+def fleet(**runs):
+    return FleetRuns({host: {"runs": entries, "clock": 1000} for host, entries in runs.items()})
+
+
+def undone(runs, selected=None):
+    return {host: choice.run_id for host, choice in runs.choose(selected or runs.newest()).items() if choice.undo}
+
+
+@pytest.mark.parametrize(("node1", "expected"), [
+    ([entry(FIRST, has_snapshot=False), entry(SECOND)], {"node1": SECOND}),
+    ([entry(FIRST), entry(SECOND, "armed")], {"node1": SECOND}),
+    ([entry(FIRST), entry(SECOND, "rolled_back", False)], {}),
+    ([entry(FIRST, has_snapshot=False), entry(SECOND, "rolled_back")], {}),
+    ([entry(""), entry(SECOND, "rolled_back", False)], {}),
+    ([entry(SECOND)], {"node1": SECOND}),
+    ([], {"node2": FIRST})])
+def test_only_the_newest_run_is_undone(node1, expected):
+    assert undone(fleet(node1=node1, node2=[entry(FIRST, since=999)])) == expected
+
+
+def test_the_order_on_a_node_counts_more_than_the_clock_of_a_controller():
+    assert fleet(node1=[entry(SECOND, has_snapshot=False), entry(FIRST)], node2=[entry(SECOND)]).newest() == FIRST
+
+
+def test_runs_with_names_of_their_own_are_ordered_by_their_age():
+    assert FleetRuns({"ahead": {"runs": [entry("old", since=90000)], "clock": 99000},
+                      "behind": {"runs": [entry("new", since=10)], "clock": 20}}).newest() == "new"
+
+
+def test_a_variable_selects_another_run_or_the_last_of_each_node():
+    runs = fleet(node1=[entry(FIRST), entry(SECOND, "rolled_back", False)], node2=[entry(FIRST)], node3=[entry("")])
+    assert undone(runs, FIRST) == {"node1": FIRST, "node2": FIRST}
+    assert undone(runs, LAST_PER_NODE) == {"node1": FIRST, "node2": FIRST, "node3": ""}
+    assert runs.choose(SECOND)["node2"].details == f"keeps run {FIRST} of 2026-12-01 10:00:00 UTC"
+    with pytest.raises(SelectionError, match=f"nodenet_rollback_run: .* 'typo'.*{SECOND}, {FIRST}"):
+        runs.choose("typo")
+
+
+@pytest.mark.parametrize(("node1", "reason"), [
+    ([entry(FIRST, has_snapshot=False), entry(SECOND, "rolled_back")], "On node1, the state before it is gone"),
+    ([entry(FIRST), entry(SECOND, "armed")], f"On node1, the guard of run {SECOND} is armed")])
+def test_a_run_is_undone_on_all_its_nodes_or_on_none(node1, reason):
+    with pytest.raises(SelectionError, match=reason):
+        fleet(node1=node1, node2=[entry(FIRST)]).choose(FIRST)
+
+
+@pytest.mark.parametrize(("runs", "arguments", "message", "advice"), [
+    ([entry(FIRST)], {"unread": ["node1"]}, "node1 could not be read", FIRST),
+    ([entry(FIRST)], {"elsewhere": SECOND}, "--limit leaves out", FIRST),
+    ([entry("")], {}, "do not know the name", LAST_PER_NODE),
+    ([], {}, "no previous state", "")])
+def test_an_unknown_newest_run_is_not_guessed(runs, arguments, message, advice):
+    with pytest.raises(SelectionError, match=message) as error:
+        fleet(node2=runs).newest(**arguments)
+    assert error.value.run_id == advice
+
+
+@pytest.mark.parametrize("elsewhere", [FIRST, SECOND])
+def test_a_limit_may_leave_out_nodes_of_the_same_or_an_older_run(elsewhere):
+    assert fleet(node2=[entry(SECOND)]).newest(elsewhere=elsewhere) == SECOND
