@@ -36,7 +36,7 @@ unexport PYTHONDONTWRITEBYTECODE
 unexport PYTHONUNBUFFERED
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test slow test-all lint molecule matrix versions lab vm live record mutations fuzz bench setup clean
+.PHONY: help demo test slow test-all lint molecule acceptance matrix versions lab vm live record mutations fuzz bench setup clean
 
 help:
 	@echo "make demo       Show what the collection does, on a simulated node. 1 minute, needs root"
@@ -48,6 +48,7 @@ help:
 	@echo
 	@echo "make molecule   Run all scenarios on podman containers. Needs root"
 	@echo "                Run some: SCENARIO=\"kube_nat fleet\" RELEASE=trixie BACKEND=legacy"
+	@echo "make acceptance Follow docs/molecule.md in a new repository, with the built collection. Needs root"
 	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. 2 hours, needs root"
 	@echo "make versions   Test the newest ansible-core, and a node with the oldest Python. 10 minutes, needs root"
 	@echo "make lab        Test over SSH on a real API server and three nodes with kube-proxy. Needs root and micromamba"
@@ -89,6 +90,11 @@ lint:
 molecule:
 	@$(TOP)/tests/tools/setup.sh slow
 	@NODENET_DEBIAN_RELEASE="$(RELEASE)" NODENET_BACKEND="$(BACKEND)" $(TOP)/tests/tools/molecule.sh $(SCENARIO)
+
+acceptance:
+	@$(TOP)/tests/tools/setup.sh slow
+	@$(TOP)/molecule/shared/image/build.sh bookworm >/dev/null
+	@$(VENV)/bin/pytest -q $(TOP)/tests/acceptance
 
 matrix: RELEASE := bullseye bookworm trixie
 matrix: BACKEND := nft legacy

@@ -25,7 +25,6 @@ dependencies:
 # matches in all directories.
 build_ignore:
   - .ci
-  - .config
   - .git
   - .gitignore
   - .venv*

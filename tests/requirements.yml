@@ -10,5 +10,3 @@ collections:
     version: ">=6.0.0"
   - name: ansible.utils
     version: ">=6.0.0"
-  - name: containers.podman
-    version: ">=1.16.0"

@@ -1,5 +1,16 @@
 ---
-# All other settings are in .config/molecule/config.yml.
+prerun: false
 ansible:
+  env:
+    ANSIBLE_CONFIG: ${MOLECULE_SCENARIO_DIRECTORY}/../shared/ansible.cfg
+  executor:
+    args:
+      ansible_playbook:
+        - --inventory=${MOLECULE_SCENARIO_DIRECTORY}/../inventory/
   playbooks:
+    create: ../shared/create.yml
     prepare: ../shared/prepare_firewall.yml
+    destroy: ../shared/destroy.yml
+scenario:
+  test_sequence: [destroy, create, prepare, check, converge, check, idempotence, verify,
+                  side_effect, side_effect remove.yml, destroy]

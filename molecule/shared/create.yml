@@ -2,6 +2,11 @@
 - name: Create
   hosts: localhost
   tasks:
+    - name: Check that the scenario has all its steps and playbooks
+      ansible.builtin.command:
+        argv: ["{{ ansible_playbook_python }}", "{{ shared_directory }}/files/steps.py", "{{ scenario_directory }}"]
+      changed_when: false
+
     - name: Build the image if it does not exist, for Debian {{ debian_release }}
       ansible.builtin.command:
         argv: "{{ [shared_directory ~ '/image/build.sh', debian_release] + package_lists }}"

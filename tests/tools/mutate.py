@@ -108,8 +108,6 @@ def copy_checkout(directory: str) -> Path:
     checkout = Path(directory) / "ansible_collections/metal/nodenet"
     shutil.copytree(TOP, checkout, symlinks=True, ignore=shutil.ignore_patterns(
         ".git", ".venv*", "venv", ".*_cache", "__pycache__", ".hypothesis"))
-    # Molecule looks for .config in the root directory of the repository.
-    subprocess.run(["git", "init", "--quiet", str(checkout)], check=True)
     return checkout
 
 

@@ -1,7 +1,7 @@
 ---
 container: "nodenet-{{ checkout_id }}-{{ scenario_name }}-{{ inventory_hostname }}"
 ansible_connection: podman_piped
-ansible_host: "{{ container }}"
+podman_piped_container: "{{ container }}"
 # Tasks run as root. The containers have no sudo.
 ansible_become: false
 # True for containers that run systemd.
@@ -14,5 +14,7 @@ container_init: false
 #   addresses     addresses by interface
 #   routes        arguments for "ip route replace"
 #   sysctls       values by path below /proc/sys
-#   pods          names and numbers of pods. An address of a pod is an item of pod_networks followed by the number
+#   pods          names and numbers of pods. An address of a pod is an item of pod_networks followed by the number.
+#                 A pod can have a list of "addresses" instead
+#   ports         the server stands in for endpoints with these ports, see packets.py. A pod can have this key, too
 network: {}

@@ -1,59 +1,67 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The connection containers.podman.podman with pipelining.
+"""A connection to podman containers with pipelining.
 
-A task calls podman once instead of five times. These calls take most of the time of a task.
+A task calls podman once, and five times with containers.podman.podman. These calls take most of the time of a task.
 """
 
 from __future__ import annotations
 
 DOCUMENTATION = r"""
 name: podman_piped
-short_description: Run tasks in a podman container, with pipelining
+short_description: Run tasks as root in a podman container, with pipelining
 description:
-  - Like P(containers.podman.podman#connection), but passes modules to Python through standard input.
+  - Passes modules to Python through standard input. It ignores C(ansible_host) and C(ansible_user), which may
+    describe a real node.
 author:
   - the metal.nodenet authors
 options:
-  remote_addr:
+  container:
     description: Name of the container.
-    default: inventory_hostname
+    required: true
     vars:
-      - name: inventory_hostname
-      - name: ansible_host
-  remote_user:
-    description: User in the container.
-    vars:
-      - name: ansible_user
-  podman_extra_args:
-    description: Arguments for every call of podman.
-    default: ""
-    vars:
-      - name: ansible_podman_extra_args
-  podman_executable:
-    description: The podman command.
-    default: podman
-    vars:
-      - name: ansible_podman_executable
+      - name: podman_piped_container
 extends_documentation_fragment:
   - connection_pipelining
 """
 
-from ansible_collections.containers.podman.plugins.connection.podman import Connection as PodmanConnection
+import subprocess
+from pathlib import Path
+
+from ansible.errors import AnsibleError
+from ansible.plugins.connection import ConnectionBase
 
 
-class Connection(PodmanConnection):
-    """The podman connection with support for standard input."""
+class Connection(ConnectionBase):
+    """Runs each command with ``podman exec``."""
 
     transport = "podman_piped"
     has_pipelining = True
 
-    def _connect(self):  # type: ignore[no-untyped-def]
-        # Do not mount the files of the container, which needs a call of podman. Files are copied with podman cp.
+    def _connect(self) -> Connection:
         self._connected = True
+        return self
 
-    def _podman(self, cmd, cmd_args=None, in_data=None, use_container_id=True):  # type: ignore[no-untyped-def]
-        if in_data is not None and cmd[:1] == ["exec"]:
-            cmd = ["exec", "--interactive", *cmd[1:]]
-        return super()._podman(cmd, cmd_args, in_data, use_container_id)
+    def close(self) -> None:
+        self._connected = False
+
+    def exec_command(self, cmd: str, in_data: bytes | None = None, sudoable: bool = True) -> tuple[int, bytes, bytes]:
+        done = self._run("/bin/sh", "-c", cmd, stdin=in_data)
+        return done.returncode, done.stdout, done.stderr
+
+    def put_file(self, in_path: str, out_path: str) -> None:
+        self._copy(f"of={out_path}", Path(in_path).read_bytes())
+
+    def fetch_file(self, in_path: str, out_path: str) -> None:
+        Path(out_path).write_bytes(self._copy(f"if={in_path}"))
+
+    def _copy(self, operand: str, content: bytes | None = None) -> bytes:
+        done = self._run("dd", "bs=64K", "status=none", operand, stdin=content)
+        if done.returncode != 0:
+            raise AnsibleError(f"cannot copy a file: {done.stderr.decode(errors='replace')}")
+        return done.stdout
+
+    def _run(self, *argv: str, stdin: bytes | None) -> subprocess.CompletedProcess[bytes]:
+        command = ["podman", "exec", *(["--interactive"] if stdin else []), self.get_option("container"), *argv]
+        return subprocess.run(command, input=stdin or b"", capture_output=True, check=False)

@@ -42,7 +42,7 @@ class Host:
 
     def __init__(self, name: str, container: str, description: dict[str, Any]) -> None:
         self.name, self.container, self.description = name, container, description
-        self.pods: dict[str, int] = {pod["name"]: pod["number"] for pod in description.get("pods", [])}
+        self.pods: dict[str, dict[str, Any]] = {pod["name"]: pod for pod in description.get("pods", [])}
         self.pid = run("podman", "inspect", "--format", "{{.State.Pid}}", self.container).strip()
         if self.pid == "0":
             sys.exit(f"the container {self.container} is not running")
@@ -50,8 +50,8 @@ class Host:
     def ip(self, *words: str) -> str:
         return run("nsenter", "-t", self.pid, "-n", "ip", *words)
 
-    def inside(self, *argv: str) -> str:
-        return run("nsenter", "-t", self.pid, "-n", "-m", "-p", *argv)
+    def inside(self, *argv: str, text: str | None = None) -> str:
+        return run("nsenter", "-t", self.pid, "-n", "-m", "-p", *argv, text=text)
 
     def links(self) -> set[str]:
         return {link["ifname"] for link in json.loads(self.ip("-j", "link"))}
@@ -102,43 +102,49 @@ def add_addresses(host: Host) -> None:
 
 
 def add_routes(host: Host) -> None:
-    for route in host.description.get("routes", []):
-        host.ip(*(["-6"] if ":" in route else []), "route", "replace", *route.split())
+    for family, v6 in (("-4", False), ("-6", True)):
+        host.inside("ip", family, "-batch", "-", text="".join(
+            f"route replace {route}\n" for route in host.description.get("routes", []) if (":" in route) == v6))
 
 
 def create_pods(host: Host) -> None:
     existing = {line.split()[0] for line in host.inside("ip", "netns", "list").splitlines()}
-    for name, number in host.pods.items():
+    for name, pod in host.pods.items():
         if name not in existing:
-            networks: list[str] = host.description["pod_networks"]
-            create_pod(host, name, POD_INTERFACE_PREFIX + name, [f"{network}{number}" for network in networks])
+            addresses = pod.get("addresses") or [f"{network}{pod['number']}"
+                                                 for network in host.description["pod_networks"]]
+            create_pod(host, name, POD_INTERFACE_PREFIX + name, addresses)
             host.report(f"pod {name}")
 
 
 def create_pod(host: Host, name: str, link: str, pod_addresses: list[str]) -> None:
-    def pod(*words: str) -> None:
-        host.inside("ip", "-n", name, *words)
-
     host.inside("ip", "netns", "add", name)
     host.inside("ip", "link", "add", link, "type", "veth", "peer", "name", "eth0", "netns", name)
     host.ip("link", "set", link, "up")
     host.ip("address", "add", POD_GATEWAY_V6 + "/64", "dev", link, "nodad")
     host.sysctl({f"net/ipv4/conf/{link}/proxy_arp": 1, f"net/ipv4/neigh/{link}/proxy_delay": 0})
-    pod("link", "set", "lo", "up")
-    pod("link", "set", "eth0", "up")
-    pod("route", "add", POD_GATEWAY, "dev", "eth0", "scope", "link")
-    for address in pod_addresses:
-        v6 = ":" in address
-        pod("address", "add", f"{address}/{128 if v6 else 32}", "dev", "eth0", *(["nodad"] if v6 else []))
-        pod("route", "add", "default", "via", POD_GATEWAY_V6 if v6 else POD_GATEWAY, "dev", "eth0")
-        host.ip("route", "replace", address, "dev", link, *([] if v6 else ["scope", "link"]))
+    in_pod = ["link set lo up", "link set eth0 up", f"route add {POD_GATEWAY} dev eth0 scope link"]
+    on_host = []
+    for v6, gateway, suffix in ((False, POD_GATEWAY, "/32"), (True, POD_GATEWAY_V6, "/128 nodad")):
+        addresses = [address for address in pod_addresses if (":" in address) == v6]
+        if addresses:
+            in_pod += [f"address add {address}{suffix} dev eth0" for address in addresses]
+            in_pod.append(f"route add default via {gateway} dev eth0")
+            on_host.append(f"route replace {addresses[0]} dev {link}")
+            # The kernel limits the neighbours of all namespaces together, so one serves for all addresses.
+            on_host += [f"route replace {address} via {addresses[0]} dev {link}" for address in addresses[1:]]
+    host.inside("ip", "-n", name, "-batch", "-", text="\n".join(in_pod) + "\n")
+    host.inside("ip", "-batch", "-", text="\n".join(on_host) + "\n")
 
 
 def start_servers(host: Host) -> None:
     """Start packets.py in the container and in each of its pods."""
-    for name, prefix in [(host.name, []), *((pod, ["ip", "netns", "exec", pod]) for pod in host.pods)]:
+    places = [(host.name, [], host.description), *((name, ["ip", "netns", "exec", name], pod)
+                                                   for name, pod in host.pods.items())]
+    for name, prefix, description in places:
         if not listens(host, prefix):
-            run("podman", "exec", "--detach", host.container, *prefix, f"{SCRIPT_DIRECTORY}/packets.py", "serve", name)
+            arguments = ["stand-in", *map(str, description["ports"])] if "ports" in description else ["serve", name]
+            run("podman", "exec", "--detach", host.container, *prefix, f"{SCRIPT_DIRECTORY}/packets.py", *arguments)
             host.report(f"server {name}")
 
 

@@ -2,9 +2,12 @@
 """Tests traffic: a server that replies with its name and the client address that it sees, and a client.
 
     packets.py serve NAME
+    packets.py stand-in [PORT...]
     packets.py check < CHECKS.json
+    packets.py results < CHECKS.json
 
-The server replies over TCP and UDP, IPv4 and IPv6, on port 8080. CHECKS is a list of dictionaries:
+The server replies over TCP and UDP, IPv4 and IPv6, on port 8080. A stand-in for endpoints also listens on the given
+ports, and its name is "ADDRESS PORT" of the request's destination. CHECKS is a list of dictionaries:
 
     name                description of the check
     from                HOST, or HOST/POD if the client runs in the network namespace POD
@@ -18,17 +21,19 @@ and the expected result:
 
     replies_from        names of servers. Each must reply at least once, and no other server
       one_server        true: only one of these servers replies to all requests
+      some_servers      true: not all of these servers must reply
       balanced          true: the servers reply equally often, except for random variation
       client_addresses  the client addresses that the servers see, all of them and no others
       client_ports      [LOWEST, HIGHEST]: the range of the client ports that the servers see
     refused             true: all connections are refused, by a closed port or a REJECT rule
     rejected            true: like refused, or a firewall replies that the destination is prohibited
     dropped             true: no reply and no ICMP error
+    blocked             true: refused or dropped
     no_reply            true: no reply, and not refused
     ttl_expired         true: a router replies that the time to live of the packet has expired, so the packet loops
 
-All checks run at the same time. The client prints a line for each check, and exits with code 1 if one fails. Both need
-root and Python 3.9, and use only the standard library.
+All checks run at the same time. "check" prints a line for each, and exits with code 1 if one fails. "results" prints a
+JSON list with [SUCCEEDED, WHAT_HAPPENED] for each. All commands need root, Python 3.9 and only its standard library.
 """
 
 from __future__ import annotations
@@ -47,8 +52,6 @@ PORT = 8080
 CLONE_NEWNET = 0x40000000
 #: Maximum deviation from an equal distribution, in standard deviations. A server exceeds it once in two million runs.
 MAX_DEVIATION = 5
-#: Number of failed requests after which a check with expected replies stops.
-MAX_FAILURES = 5
 EXPIRED = "time to live expired"
 PROHIBITED = "prohibited"
 #: Socket options of Linux that Python does not define: with IP_RECVERR, a socket receives ICMP errors.
@@ -95,23 +98,32 @@ class TcpServer(socketserver.ThreadingTCPServer):
         super().server_bind()
 
 
-def serve(name: str) -> None:
-    def reply(client: str, port: int) -> bytes:
-        address = client[len("::ffff:"):] if "." in client else client
-        return json.dumps({"server": name, "address": address, "port": port}).encode()
+def serve(name: str | None, ports: list[int]) -> None:
+    """Reply on all ports. Without a name, the server calls itself after the destination of each request."""
+
+    def plain(address: str) -> str:
+        return address[len("::ffff:"):] if "." in address else address
+
+    def reply(client: tuple[Any, ...], address: str, port: int) -> bytes:
+        server = name or f"{plain(address)} {port}"
+        return json.dumps({"server": server, "address": plain(client[0]), "port": client[1]}).encode()
 
     class Tcp(socketserver.BaseRequestHandler):
         def handle(self) -> None:
-            self.request.sendall(reply(*self.client_address[:2]))
+            self.request.sendall(reply(self.client_address, *self.request.getsockname()[:2]))
 
     class Udp(socketserver.BaseRequestHandler):
         def handle(self) -> None:
             _data, source = self.request
-            self.server.socket.sendmsg([reply(*self.client_address[:2])], source, 0, self.client_address)
+            address = socket.inet_ntop(socket.AF_INET6, source[0][2][:16])
+            self.server.socket.sendmsg([reply(self.client_address, address, self.server.server_address[1])],
+                                       source, 0, self.client_address)
 
-    udp = UdpServer(("::", PORT), Udp)
-    threading.Thread(target=udp.serve_forever, daemon=True).start()
-    TcpServer(("::", PORT), Tcp).serve_forever()
+    # network.py waits for the TCP port 8080, so it opens last.
+    for port in [*set(ports) - {PORT}, PORT]:
+        for server in (UdpServer(("::", port), Udp), TcpServer(("::", port), Tcp)):
+            threading.Thread(target=server.serve_forever, args=(None,), daemon=True).start()
+    threading.Event().wait()
 
 
 # ---- client ----
@@ -181,7 +193,7 @@ def send_requests(check: Check) -> Result:
             result.addresses.add(reply["address"])
             result.ports.add(reply["port"])
         # The check has failed. Do not wait for hundreds of timeouts.
-        if "replies_from" in check and sum(result.errors.values()) >= MAX_FAILURES:
+        if "replies_from" in check and result.errors:
             break
     return result
 
@@ -198,6 +210,8 @@ def is_expected(check: Check, result: Result) -> bool:
         return errors == {"timed out"}
     if check.get("refused"):
         return errors == {"refused"}
+    if check.get("blocked"):
+        return errors in ({"refused"}, {"timed out"})
     if check.get("rejected"):
         return errors in ({"refused"}, {PROHIBITED})
     return bool(check["no_reply"]) and "refused" not in errors
@@ -207,6 +221,9 @@ def are_expected_replies(check: Check, result: Result) -> bool:
     servers, expected = set(result.servers), set(check["replies_from"])
     if check.get("one_server"):
         if len(servers) != 1 or not servers <= expected:
+            return False
+    elif check.get("some_servers"):
+        if not servers or not servers <= expected:
             return False
     elif servers != expected:
         return False
@@ -233,8 +250,7 @@ def enter_namespace(name: str) -> None:
             raise OSError(ctypes.get_errno(), f"cannot enter the network namespace {name}")
 
 
-def run_checks(checks: list[Check]) -> bool:
-    """Run all checks, print their results, and return True if all succeeded."""
+def send_all(checks: list[Check]) -> list[Result]:
     if not checks:
         sys.exit("the list of checks is empty")
     # Each check needs a thread of its own, because a thread stays in the namespace that it has entered.
@@ -248,9 +264,13 @@ def run_checks(checks: list[Check]) -> bool:
         return send_requests(check)
 
     with ThreadPoolExecutor(len(checks)) as pool:
-        results = list(pool.map(run, checks))
+        return list(pool.map(run, checks))
+
+
+def run_checks(checks: list[Check]) -> bool:
+    """Run all checks, print their results, and return True if all succeeded."""
     failed = False
-    for check, result in zip(checks, results):
+    for check, result in zip(checks, send_all(checks)):
         ok = is_expected(check, result)
         failed |= not ok
         print(f"{'ok' if ok else 'FAILED'}: {check['name']}: {check['from']} to {check['to']}: {result}")
@@ -262,7 +282,13 @@ def run_checks(checks: list[Check]) -> bool:
 
 def main() -> None:
     if sys.argv[1:2] == ["serve"] and len(sys.argv) == 3:
-        serve(sys.argv[2])
+        serve(sys.argv[2], [])
+    elif sys.argv[1:2] == ["stand-in"]:
+        serve(None, [int(port) for port in sys.argv[2:]])
+    elif sys.argv[1:] == ["results"]:
+        checks = json.load(sys.stdin)
+        results = zip(checks, send_all(checks))
+        print(json.dumps([[is_expected(check, result), str(result)] for check, result in results]))
     elif sys.argv[1:] == ["check"]:
         sys.exit(not run_checks(json.load(sys.stdin)))
     else:

@@ -1,0 +1,12 @@
+---
+# Tests your variables for metal.nodenet on containers. Your choices are in settings.yml.
+prerun: false
+ansible:
+  cfg:
+    defaults:
+      callback_result_format: yaml
+scenario:
+  test_sequence: [destroy, create, converge, idempotence, verify, destroy]
+  create_sequence: [create]
+  converge_sequence: [create, converge]
+  destroy_sequence: [destroy]

@@ -1,0 +1,30 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Runs a step of a user's Molecule scenario. Only the playbooks beside this directory use it."""
+
+from __future__ import annotations
+
+import os
+from typing import Any
+
+from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
+
+
+class ActionModule(ActionBase):
+    """Run the step that the option ``step`` names."""
+
+    _requires_connection = False
+    _supports_check_mode = False
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Return whether the step has changed something."""
+        if self._task.check_mode:
+            raise ScenarioError("the scenario has no check mode. Use molecule test")
+        if os.geteuid() != 0:
+            raise ScenarioError("the scenario connects the networks of containers, which requires root")
+        scenario = Scenario(os.environ, Display().display)
+        return {"changed": getattr(scenario, self._task.args["step"])()}

@@ -1,0 +1,9 @@
+---
+# A step of the scenario that molecule_init.yml copies. See docs/molecule.md.
+- name: Converge
+  hosts: localhost
+  gather_facts: false
+  tasks:
+    - name: Run metal.nodenet.apply on the containers
+      nodenet_molecule:
+        step: converge

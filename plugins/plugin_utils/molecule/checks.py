@@ -1,0 +1,52 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Collects the checks of a user's scenario, and what they leave out."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
+
+#: Seconds to wait for a reply or a refusal. Machines of CI can be slow.
+_TIMEOUT = 5
+
+
+@dataclass(frozen=True)
+class Check:
+    """Requests that one node must handle in a certain way."""
+
+    host: str
+    #: What is tested, such as "node port".
+    kind: str
+    #: The Service, pool, floating IP or range.
+    subject: str
+    name: str
+    #: The node, or the gateway, whose container sends the requests.
+    sender: str
+    #: The check in the format of packets.py.
+    request: dict[str, Any]
+
+
+@dataclass
+class Checks:
+    """The checks, and the names of what is not tested by reason."""
+
+    settings: Settings
+    all: list[Check] = field(default_factory=list)
+    left_out: dict[str, set[str]] = field(default_factory=lambda: defaultdict(set))
+
+    def add(self, node: Node, kind: str, subject: str, sender: tuple[str, str], to: str,
+            request: dict[str, Any]) -> None:
+        """Add a check unless the user skips it. ``sender`` is the container, and the pod in it or an empty text."""
+        name = f"{subject}: {kind}, {to}"
+        if self.settings.skips(subject) or self.settings.skips(name):
+            self.left_out["by the setting skip"].add(subject if self.settings.skips(subject) else name)
+            return
+        waits = {} if request.get("dropped") or request.get("blocked") else {"timeout": _TIMEOUT}
+        self.all.append(Check(node.host, kind, subject, name, sender[0], {"from": "/".join(sender), "to": to,
+                                                                          **waits, **request}))

@@ -1,0 +1,161 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Places the addresses of a user's scenario, and describes its network for ``molecule/shared/files/network.py``.
+
+Each node has a link to the gateway, and the pods ``client`` and ``endpoints``. The gateway has such pods, too: its
+client is outside of the cluster, and its endpoints are those of all other nodes.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Sequence
+from ipaddress import ip_network
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export, family, value
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node
+
+#: A Node cannot have this name.
+GATEWAY = "outside_gateway"
+CLIENT, ENDPOINTS = "client", "endpoints"
+#: The port on which each server of packets.py listens.
+PORT = 8080
+#: The two ends of the link between the gateway and a node, by family.
+GATEWAY_END, NODE_END = {4: "169.254.0.1", 6: "fe80::2"}, {4: "169.254.0.2", 6: "fe80::3"}
+#: Reserved networks, for addresses that the export does not have.
+_SPARE = {4: ("198.18.0.0/15", "192.0.2.0/24"), 6: ("2001:db8:ffff::/64", "2001:2::/64")}
+_SYSCTLS = {"net/ipv4/ip_forward": 1, "net/ipv6/conf/all/forwarding": 1,
+            # Send an ICMP error for each refused connection.
+            "net/ipv4/icmp_ratemask": 0, "net/ipv6/icmp/ratemask": 0}
+_words = re.compile(r"[0-9a-f.:]{3,}").findall
+
+
+def is_in(address: str, networks: Iterable[str]) -> bool:
+    """Return whether one of the networks contains an address."""
+    return any(ip_network(address).overlaps(ip_network(network, strict=False)) for network in networks)
+
+
+class Network:
+    """Places addresses on nodes and in pods. An address stays where it was placed first."""
+
+    def __init__(self, export: Export, nodes: Sequence[Node], pools: Sequence[str], blocked: Sequence[str]) -> None:
+        self._nodes, self._pools, self.blocked = nodes, pools, blocked
+        self._used = set(_words(json.dumps([export.kinds, [node.variables for node in nodes]]).lower()))
+        self._pod_cidrs = {item["metadata"]["name"]: _pod_cidrs(item) for item in export.kinds["Node"]}
+        self._node_addresses = {address for item in export.kinds["Node"] for address in Node("", {}, item).addresses}
+        self._pods = [endpoint for endpoints in export.endpoints.values() for endpoint in endpoints
+                      if endpoint.node and endpoint.address not in self._node_addresses]
+        self._inside = [*pools, *blocked, *(cidr for cidrs in self._pod_cidrs.values() for cidr in cidrs)]
+        #: Node (or the gateway) and pod of each address. The pod is empty for an address of the node itself.
+        self.places = {address: (node.name, "") for node in nodes for address in node.addresses}
+        self._ports: dict[tuple[str, str], set[int]] = defaultdict(set)
+        self._chosen: dict[object, str | None] = {}
+        #: The name of a node's interface, if it is not eth0.
+        self.interfaces: dict[str, str] = {}
+
+    def add_endpoint(self, address: str, port: int, node: str) -> None:
+        """Let a stand-in reply at an address. It is on its node if that is tested."""
+        place = node if any(node == tested.name for tested in self._nodes) else GATEWAY
+        self._ports[self.places.setdefault(address, (place, ENDPOINTS))].add(port)
+
+    def node_address(self, node: Node, version: int) -> str:
+        """Return the source address of a node. A spare one stands in if its Node has none of this family."""
+        return node.address(version) or str(self._choose((node.name, ""), _SPARE[version], self._inside))
+
+    def outside_client(self, version: int) -> str:
+        """Return an address of the client outside of the cluster."""
+        return str(self.outside_client_in(_SPARE[version]))
+
+    def outside_client_in(self, networks: Sequence[str]) -> str | None:
+        """Return an address of that client in one of these networks, or None if all belong to the cluster."""
+        return self._choose((GATEWAY, CLIENT), networks, self._inside)
+
+    def pod_client(self, node: Node, version: int) -> str:
+        """Return an address that a new pod on this node could get."""
+        pods = sorted((pod for pod in self._pods if family(pod.address) == version),
+                      key=lambda pod: pod.node != node.name)
+        own = [cidr for cidr in self._pod_cidrs[node.name] if family(cidr) == version]
+        near = [f"{pod.address}/{24 if version == 4 else 112}" for pod in pods[:1]]
+        pools = [pool for pool in self._pools if family(pool) == version]
+        if pools:
+            # Calico assigns addresses from its pools, which need not contain the podCIDR.
+            own = [cidr for cidr in own if is_in(cidr, pools)]
+            near = [pool for pool in pools if pods and is_in(pods[0].address, [pool])] + pools
+        return str(self.pod_client_in(node, [*own, *near, *_SPARE[version]]))
+
+    def pod_client_in(self, node: Node, networks: Sequence[str]) -> str | None:
+        """Return an address of the node's client pod in one of these networks, or None if they are full."""
+        return self._choose((node.name, CLIENT), networks, ())
+
+    def unused(self, network: str) -> str | None:
+        """Return an address in a network that nothing has."""
+        return self._free([network], self._pools)
+
+    def _choose(self, place: tuple[str, str], networks: Sequence[str], avoid: Sequence[str]) -> str | None:
+        key = (place, tuple(networks))
+        if key not in self._chosen:
+            self._chosen[key] = address = self._free(networks, avoid)
+            if address:
+                self.places[address] = place
+        return self._chosen[key]
+
+    def _free(self, networks: Sequence[str], avoid: Sequence[str]) -> str | None:
+        for text in networks:
+            network = ip_network(text, strict=False)
+            size = network.num_addresses
+            # From the end of the network, and then from its middle, in case a pool has the end.
+            for start in (max(size - 2, 0), size // 2):
+                for address in map(network.__getitem__, range(start, max(start - 300, -1), -1)):
+                    # The export names a network of one address with that address.
+                    taken = str(address) in (self._used if size > 1 else self._node_addresses)
+                    special = address.is_multicast or address.is_loopback or address.is_link_local
+                    if not (taken or special or str(address) in self.places or is_in(str(address), avoid)):
+                        return str(address)
+        return None
+
+    def describe(self) -> dict[str, dict[str, Any]]:
+        """Return the description of each container's network, by the name of its node."""
+        for node in self._nodes:
+            for version in (4, 6):
+                self.node_address(node, version)
+        ports = [port_of(position) for position in range(len(self._nodes))]
+        gateway = {
+            **self._servers(GATEWAY),
+            "addresses": {port: [f"{GATEWAY_END[4]}/30", f"{GATEWAY_END[6]}/64"] for port in ports},
+            "routes": [f"{address} via {NODE_END[family(address)]} dev {port}" for node, port in zip(self._nodes, ports)
+                       for address, (name, _pod) in self.places.items() if name == node.name],
+            # A packet that loops comes back with the address of the client.
+            "sysctls": {**_SYSCTLS, **{f"net/ipv4/conf/{name}/{key}": 0 for name in ("all", "default", *ports)
+                                       for key in ("rp_filter", "send_redirects")}}}
+        return {GATEWAY: gateway, **{node.name: self._node(node, port) for node, port in zip(self._nodes, ports)}}
+
+    def _node(self, node: Node, port: str) -> dict[str, Any]:
+        interface = self.interfaces.get(node.name, "eth0")
+        # With preferred_lft 0, the node does not use an address as its source. The same holds for the scope link.
+        addresses = [f"{address}/32" if family(address) == 4 else
+                     f"{address}/128" if address == self.node_address(node, 6) else f"{address}/128 preferred_lft 0"
+                     for address, place in self.places.items() if place == (node.name, "")]
+        return {**self._servers(node.name), "links": [{"name": interface, "to": GATEWAY, "port": port}],
+                "addresses": {interface: [*addresses, f"{NODE_END[4]}/30 scope link", f"{NODE_END[6]}/64"]},
+                "routes": [f"default via {GATEWAY_END[4]} dev {interface} src {self.node_address(node, 4)}",
+                           f"default via {GATEWAY_END[6]} dev {interface}"],
+                "sysctls": {**_SYSCTLS, **{f"net/ipv4/conf/{name}/send_redirects": 0 for name in ("all", interface)}}}
+
+    def _servers(self, name: str) -> dict[str, Any]:
+        pods = [{"name": pod, "ports": sorted(self._ports[name, pod]),
+                 "addresses": [address for address, place in self.places.items() if place == (name, pod)]}
+                for pod in (CLIENT, ENDPOINTS)]
+        return {"ports": sorted(self._ports[name, ""]), "pods": [pod for pod in pods if pod["addresses"]]}
+
+
+def port_of(position: int) -> str:
+    """Return the gateway's interface for the node at this position."""
+    return f"node{position}"
+
+
+def _pod_cidrs(node: dict[str, Any]) -> list[str]:
+    return list(value(node, "spec", "podCIDRs") or filter(None, [value(node, "spec", "podCIDR")]))

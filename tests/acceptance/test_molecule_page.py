@@ -1,0 +1,94 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A new repository follows docs/molecule.md, with the collection from its archive. ``make acceptance`` runs this."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import subprocess
+from pathlib import Path
+
+import pytest
+from support.user_repository import TOP, Production, exported_items, write_files
+
+PAGE = (TOP / "docs/molecule.md").read_text()
+
+
+def blocks(language):
+    return [text for name, text in re.findall(r"(?ms)^```(\w*)\n(.*?)^```$", PAGE) if name == language]
+
+
+def inventory(production):
+    return {
+        "inventory.yml": {"nodes": {"hosts": dict.fromkeys(["control-1", "node-1", "second"])}},
+        "kubeconfig": production.kubeconfig(),
+        "group_vars/all.yml": {"ansible_connection": "ssh", "ansible_host": "127.0.0.1", "ansible_user": "admin",
+                               "ansible_port": production.port, "ansible_become": True,
+                               "ansible_python_interpreter": "/opt/bin/python"},
+        "group_vars/nodes.yml": {
+            "nodenet_cluster_api": {"kubeconfig": "kubeconfig"}, "nodenet_current_endpoints": True,
+            "nodenet_probes": [{"name": "API", "from": "controller",
+                                "tcp": {"host": "127.0.0.1", "port": production.port}}],
+            "node_name": "{{ inventory_hostname }}", "node_calico_nat": True, "node_persistence": False,
+            "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16", "fd00:10:244::/48"]}},
+        "host_vars/second.yml": {"node_name": "node-2", "kube_nat_mode": "nftables",
+                                 "calico_nat_service_loop_block_action": "reject"},
+        ".nodenet/plan.json": "{}"}
+
+
+@pytest.fixture
+def shell(tmp_path):
+    """Return a function that runs commands in the repository. Only the dependencies of the collection are installed."""
+    collections = tmp_path / "collections/ansible_collections"
+    collections.mkdir(parents=True)
+    for namespace in ("ansible", "kubernetes"):
+        (collections / namespace).symlink_to(Path(os.environ["ANSIBLE_COLLECTIONS_PATH"], collections.name, namespace))
+    write_files(tmp_path, {"export.json": json.dumps({"apiVersion": "v1", "kind": "List", "items": exported_items()}),
+                           "bin/kubectl": f"#!/bin/sh\ncat {tmp_path}/export.json\n"})
+    (tmp_path / "bin/kubectl").chmod(0o755)
+    (tmp_path / "repository").mkdir()
+    environment = {**{name: text for name, text in os.environ.items() if not name.startswith(("ANSIBLE", "MOLECULE"))},
+                   "ANSIBLE_COLLECTIONS_PATH": str(collections.parent), "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH": "false",
+                   "ANSIBLE_HOME": str(tmp_path / "home"), "PATH": f"{tmp_path}/bin:{os.environ['PATH']}",
+                   "NO_COLOR": "1"}
+
+    def run(commands, succeeds=True):
+        done = subprocess.run(["sh", "-ec", commands], cwd=tmp_path / "repository", env=environment, text=True,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        print(done.stdout)
+        assert (done.returncode == 0) == succeeds, commands
+        return done.stdout
+
+    run(f"git init --quiet; ansible-galaxy collection build {TOP}")
+    return run
+
+
+@pytest.mark.timeout(1500)
+def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
+    repository = tmp_path / "repository"
+    (setup, test, retry, destroy), (variable,), (failure,) = blocks("sh"), blocks("yaml"), blocks("")
+    with Production() as production:
+        write_files(repository, inventory(production))
+        shell(setup)
+        shell("git add --all")
+
+        output = shell(test)
+        for host in ("node-1", "second"):
+            assert f"Tested on {host}" in output
+        for kind in ("cluster IP from a pod", "node port", "external IP", "load-balancer IP", "masquerading",
+                     "floating IP", "blocked range"):
+            assert re.search(rf"\d+ × {kind}: ", output), kind
+        assert "other hosts: control-1" in output
+        assert shell("git diff --name-only; git ls-files --others") == ""
+
+        write_files(repository, {"host_vars/node-1.yml": variable})
+        try:
+            output = shell(retry, succeeds=False)
+        finally:
+            shell(destroy)
+        assert failure in output
+        assert len(re.findall("(?m)^FAILED on", output)) == 1
+        assert not production.was_contacted()

@@ -1,0 +1,132 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the scenario for users expects of an export. tests/acceptance sends the packets."""
+
+from __future__ import annotations
+
+from copy import deepcopy
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule import services
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan, summary
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import (
+    ScenarioError,
+    Settings,
+    read_settings,
+)
+from support.user_repository import exported_items
+
+ITEMS = exported_items()
+CALICO = {"node_calico_nat": True}
+
+
+def plan_of(variables=None, items=ITEMS, **settings):
+    return make_plan(items, {"node-1": variables or {}}, Settings(**settings))
+
+
+def request_of(plan, name):
+    (request,) = [check.request for check in plan.checks.all if check.name == name]
+    return request
+
+
+def changed(kind, name, **spec):
+    items = deepcopy(ITEMS)
+    next(item for item in items if (item["kind"], item["metadata"]["name"]) == (kind, name))["spec"].update(spec)
+    return items
+
+
+@pytest.fixture(scope="module")
+def plan():
+    return plan_of(CALICO)
+
+
+@pytest.mark.parametrize(("name", "expected"), [
+    ("shop/cart: cluster IP from a pod, udp 10.96.1.1 443",
+     {"replies_from": ["10.244.0.20 3443", "10.244.2.20 3443"], "client_addresses": ["10.244.1.254"]}),
+    ("shop/cart: node port, tcp 172.18.0.11 31080",
+     {"replies_from": ["10.244.1.20 3000"], "client_addresses": ["198.19.255.254"]}),
+    ("default/kubernetes: cluster IP from a pod, tcp 10.96.0.1 443", {"client_addresses": None}),
+    ("default/internal-local: cluster IP from the node, tcp 10.96.0.86 80", {"replies_from": ["10.244.1.11 8080"]}),
+    ("default/local-elsewhere: load-balancer IP, tcp 203.0.113.83 80", {"dropped": True}),
+    ("default/ranges: load-balancer IP, tcp 2001:db8:5::81 80", {"source": "2001:db8::100"}),
+    ("default/ranges: load-balancer IP from outside of its source ranges, tcp 203.0.113.81 80", {"dropped": True}),
+    ("default/sticky: node port, tcp fd00:172:18::11 30084", {"one_server": True}),
+    ("default/retired: external IP, tcp 198.51.100.99 80", {"refused": True}),
+    ("default/retired: cluster IP from a pod, tcp 10.96.0.99 80", {"blocked": True}),
+    ("10.244.0.0/16: masquerading, tcp 198.19.255.254 8080", {"client_addresses": ["172.18.0.11"]}),
+    ("10.245.0.0/16: no masquerading, tcp 198.19.255.254 8080", {"client_addresses": ["10.245.255.254"]}),
+    ("198.51.100.10: floating IP, udp 198.51.100.10 8080", {"replies_from": ["10.244.1.13 8080"]}),
+    ("10.96.0.0/16: blocked range, tcp 10.96.255.254 9", {"dropped": True}),
+])
+def test_expectations_follow_from_the_export(plan, name, expected):
+    assert {key: request_of(plan, name).get(key) for key in expected} == expected
+
+
+def test_variables_that_can_break_a_service_do_not_change_what_is_expected(plan):
+    broken = plan_of({**CALICO, "node_name": "node-2", "node_families": ["ipv4"], "kube_nat_allowed_external_ips": [],
+                      "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": False}]})
+    assert broken.checks.all == plan.checks.all
+
+
+def test_inline_data_and_options_of_calico_are_checked():
+    plan = plan_of({**CALICO, "calico_nat_masq_pools": [{"cidr": "10.246.0.0/16", "masquerade": True}],
+                    "calico_nat_masq_interface_filter": "bond+", "calico_nat_service_loop_block_cidrs": "10.99.0.0/24",
+                    "calico_nat_floating_ip_mappings": [{"external": "198.51.100.11", "internal": "10.244.1.77"}]},
+                   changed("FelixConfiguration", "default", natOutgoingAddress="192.0.2.7",
+                           serviceLoopPrevention="Reject"))
+    assert request_of(plan, "10.246.0.0/16: masquerading, tcp 198.19.255.254 8080")["client_addresses"] == ["192.0.2.7"]
+    assert request_of(plan, "10.99.0.0/24: blocked range, tcp 10.99.0.254 9")["refused"]
+    assert request_of(plan, "198.51.100.11: floating IP, tcp 198.51.100.11 8080")["replies_from"] == [
+        "10.244.1.77 8080"]
+    assert plan.network["node-1"]["links"][0]["name"] == "bond0"
+
+
+def test_an_allowed_client_is_outside_of_the_cluster():
+    plan = plan_of(items=changed("Service", "ranges", loadBalancerSourceRanges=["10.244.0.0/16", " 10.244.0.0/15"]))
+    assert plan.checks.left_out["source ranges that have only addresses of the cluster"] == {"default/ranges"}
+
+
+def test_limits_keep_different_services_and_are_reported(monkeypatch):
+    web = next(item for item in ITEMS if item["metadata"]["name"] == "web")
+    copies = [{**web, "metadata": {"namespace": "a", "name": f"copy-{number}"},
+               "spec": {"clusterIP": f"10.96.9.{number}", "ports": [{"port": 80}]}} for number in range(1, 50)]
+    plan = plan_of(items=ITEMS + copies, max_services=13, skip=["default/dns", "default/web: node port*"])
+    assert {"shop/cart", "default/web", "a/copy-1"} <= {check.subject for check in plan.checks.all}
+    text = "\n".join(summary(plan))
+    assert "Services beyond max_services (13): a/copy-" in text
+    assert "by the setting skip: default/dns, default/web: node port, tcp 172.18.0.11 30080" in text
+    assert "masquerading, because node_calico_nat is false: node-1" in text
+    monkeypatch.setattr(services, "MAX_ENDPOINTS", 7)
+    assert "default/web" in plan_of().checks.left_out["Services beyond the limit of 7 endpoints"]
+
+
+def test_hosts_of_different_groups_are_chosen_first():
+    hosts = {"a": {"ansible_host": "172.18.0.11", "group_names": ["workers"]}, "bastion": {},
+             "node-2.example.org": {"group_names": ["workers"]}, "c": {"node_name": "control-1"}}
+    assert [(node.host, node.name) for node in make_plan(ITEMS, hosts, Settings()).nodes] == [
+        ("a", "node-1"), ("c", "control-1")]
+
+
+@pytest.mark.parametrize(("hosts", "settings", "message"), [
+    ({"node-1": {}}, {"skip": ["*"]}, "nothing to test on node-1"),
+    ({"node-1": {"node_kube_nat": "no"}}, {}, "nothing to test on node-1"),
+    ({"other": {}, "localhost": {"node_name": "node-1"}}, {}, "nothing can be tested"),
+    ({"node-1": {}}, {"hosts": ["node1"]}, "node1 is not a remote host"),
+    ({"other": {}}, {"hosts": ["other"]}, "other has no Node"),
+])
+def test_a_plan_that_tests_nothing_is_an_error(hosts, settings, message):
+    with pytest.raises(ScenarioError, match=message):
+        make_plan(ITEMS, hosts, Settings(**settings))
+
+
+@pytest.mark.parametrize(("text", "message"), [
+    ("", "must be a dictionary"), ("inventory: .", "cluster is missing"),
+    ("{inventory: ., cluster: gone.json}", "cluster: .*gone.json does not exist"),
+    ("{inventory: ., cluster: ., host: [a]}", "host. Supported"),
+    ("{inventory: ., cluster: ., max_hosts: 0}", "max_hosts: 0 is not a positive number"),
+])
+def test_wrong_settings_are_named(tmp_path, text, message):
+    (tmp_path / "settings.yml").write_text(text)
+    with pytest.raises(ScenarioError, match=message):
+        read_settings(tmp_path / "settings.yml", tmp_path)
