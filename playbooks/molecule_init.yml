@@ -15,7 +15,8 @@
   tasks:
     - name: Refuse to overwrite changed files
       ansible.builtin.assert:
-        that: init_copy is not exists or lookup('ansible.builtin.file', init_copy) == lookup('ansible.builtin.file', item)
+        that: >-
+          init_copy is not exists or lookup('ansible.builtin.file', init_copy) == lookup('ansible.builtin.file', item)
         fail_msg: "{{ init_copy }} differs from the collection's file. To get a new scenario, move its directory away"
         quiet: true
       vars:

@@ -33,7 +33,8 @@ def run(argv, folder, env=None):
 def test_a_shipped_scenario_has_all_its_settings(scenario):
     settings = yaml.safe_load((scenario / "molecule.yml").read_text())["ansible"]
     assert settings["env"]["ANSIBLE_CONFIG"] == "${MOLECULE_SCENARIO_DIRECTORY}/../shared/ansible.cfg"
-    assert "--inventory=${MOLECULE_SCENARIO_DIRECTORY}/../inventory/" in settings["executor"]["args"]["ansible_playbook"]
+    arguments = settings["executor"]["args"]["ansible_playbook"]
+    assert "--inventory=${MOLECULE_SCENARIO_DIRECTORY}/../inventory/" in arguments
     # It looks for missing steps.
     assert settings["playbooks"]["create"] == "../shared/create.yml"
     assert not list(problems(scenario))

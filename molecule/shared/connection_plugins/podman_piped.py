@@ -46,6 +46,9 @@ class Connection(ConnectionBase):
     def close(self) -> None:
         self._connected = False
 
+    def reset(self) -> None:
+        """Do nothing, because each command is a new connection."""
+
     def exec_command(self, cmd: str, in_data: bytes | None = None, sudoable: bool = True) -> tuple[int, bytes, bytes]:
         done = self._run("/bin/sh", "-c", cmd, stdin=in_data)
         return done.returncode, done.stdout, done.stderr

@@ -109,7 +109,8 @@ class Network:
             size = network.num_addresses
             # From the end of the network, and then from its middle, in case a pool has the end.
             for start in (max(size - 2, 0), size // 2):
-                for address in map(network.__getitem__, range(start, max(start - 300, -1), -1)):
+                for position in range(start, max(start - 300, -1), -1):
+                    address = network[position]
                     # The export names a network of one address with that address.
                     taken = str(address) in (self._used if size > 1 else self._node_addresses)
                     special = address.is_multicast or address.is_loopback or address.is_link_local

@@ -15,7 +15,7 @@ from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 
-class ScenarioError(AnsibleActionFail):
+class ScenarioError(AnsibleActionFail):  # type: ignore[misc]
     """A step of the scenario cannot run, or has failed."""
 
 
