@@ -59,7 +59,7 @@ def test_missing_steps_and_playbooks_are_found(tmp_path):
 ])
 def test_traffic_that_no_container_sends_is_a_failure(tmp_path, inventory, checks, message):
     write_files(tmp_path, {"hosts.yml": inventory})
-    variables = json.dumps({"checks": checks, "ansible_connection": "podman_piped"})
+    variables = json.dumps({"checks": checks, "ansible_connection": "podman_piped", "podman_piped_container": "none"})
     done = run(["ansible-playbook", "-i", "hosts.yml", "-e", variables, SHARED / "test_traffic.yml"], tmp_path)
     assert done.returncode != 0
     assert message in done.stdout

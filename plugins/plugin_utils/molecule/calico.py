@@ -9,12 +9,14 @@ Both count. So inline data fails the checks if it contradicts the export, or lac
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Iterator
 from ipaddress import ip_network
 from typing import Any
 
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import Checks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export, Item, family, plain, value
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.network import (
@@ -25,6 +27,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.network imp
     is_in,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
 
 
 def _objects(given: Any) -> list[Item]:
@@ -99,6 +102,9 @@ class CalicoChecks:
             checks.left_out["pools without a free address"].add(pool)
             return
         if interface := self._option("calico_nat_masq_interface_filter", "iptablesNATOutgoingInterfaceFilter"):
+            if not re.fullmatch(r"\w[\w.+-]{0,14}", interface):
+                raise ScenarioError(f"{node.host}: the interface filter of masquerading, {short_repr(interface)}, is "
+                                    "not the name of an interface")
             network.interfaces[node.name] = interface.replace("+", "0")
         fixed = self._option("calico_nat_masq_nat_outgoing_address", "natOutgoingAddress") if version == 4 else None
         masqueraded = self.pools()[pool]

@@ -12,6 +12,8 @@ from typing import Any
 
 from ansible.constants import LOCALHOST
 from ansible.module_utils.parsing.convert_bool import boolean
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import is_name
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import (
     Export,
     Item,
@@ -88,6 +90,9 @@ def choose_nodes(export: Export, hosts: Mapping[str, Mapping[str, Any]], setting
 
 def _by_name_and_address(export: Export) -> dict[str, Item]:
     nodes = [Node("", {}, item) for item in export.kinds["Node"]]
+    for node in nodes:
+        if not is_name(node.name):
+            raise ScenarioError(f"Node {short_repr(node.name)}: metadata.name is not a valid name")
     return {**{node.name.partition(".")[0]: node.item for node in nodes},
             **{address: node.item for node in nodes for address in node.addresses},
             **{node.name: node.item for node in nodes}}

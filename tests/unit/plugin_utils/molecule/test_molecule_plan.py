@@ -120,6 +120,13 @@ def test_a_plan_that_tests_nothing_is_an_error(hosts, settings, message):
         make_plan(ITEMS, hosts, Settings(**settings))
 
 
+def test_names_that_go_into_commands_are_checked():
+    with pytest.raises(ScenarioError, match="'eth0; true', is not the name of an interface"):
+        plan_of(CALICO, changed("FelixConfiguration", "default", iptablesNATOutgoingInterfaceFilter="eth0; true"))
+    with pytest.raises(ScenarioError, match=r"metadata\.name is not a valid name"):
+        plan_of(items=[*ITEMS, {"kind": "Node", "metadata": {"name": "{{ 1 }}"}}])
+
+
 @pytest.mark.parametrize(("text", "message"), [
     ("", "must be a dictionary"), ("inventory: .", "cluster is missing"),
     ("{inventory: ., cluster: gone.json}", "cluster: .*gone.json does not exist"),
