@@ -20,8 +20,8 @@ description:
     Ansible's temporary directory of this run. With C(nodenet_results_only), a module that fails does not fail its task,
     and the output of the task contains no diff.
   - With O(dest), it also writes the plan to C(plan.json), which the playbook C(metal.nodenet.apply) can enforce, and a
-    report to C(plan.html) and C(plan.md). The report first shows what changes for traffic, then one diff for each group
-    of hosts.
+    report to C(plan.html) and C(plan.md). The report first shows which options change, then what changes for traffic,
+    then one diff for each group of hosts.
   - The page C(plan.html) needs no other file, no network and no JavaScript. It has a diagram for each service whose
     traffic changes.
   - It runs on the controller and does not connect to hosts. Use it with C(run_once).
@@ -33,7 +33,7 @@ options:
   results_dir:
     description:
       - Directory with the recorded results, as in C(nodenet_results_dir). The files are C(<host>/<module>.json).
-      - Required unless O(merge) is set.
+      - Required unless O(merge) or O(begin) is set.
     type: path
   ignore:
     description:
@@ -45,9 +45,11 @@ options:
   fail_on:
     description:
       - The verdicts for which an audit returns RV(failure).
+      - V(changes) is for plans. With it, a plan returns RV(failure) if a host would change, and V(not compared) also
+        applies to the plan. If it is the only entry, an audit uses the default.
     type: list
     elements: str
-    choices: [broken, differs, failed, not compared]
+    choices: [broken, differs, failed, not compared, changes]
     default: [broken, differs, failed]
   merge:
     description:
@@ -55,6 +57,20 @@ options:
         RV(stats). If several have the same host, the newest one counts.
     type: list
     elements: raw
+  begin:
+    description:
+      - Report nothing, but remove the files of an earlier report from O(dest), and write a JUnit file with an error for
+        each host. Use it as the first task, so that a run that stops early leaves no old result.
+      - O(audit) and O(readiness) select the report.
+    type: bool
+    version_added: 0.2.0
+  keep:
+    description:
+      - Files that O(begin) must not remove, because the run reads them.
+    type: list
+    elements: path
+    default: []
+    version_added: 0.2.0
   hosts:
     description:
       - Hosts to report on. Hosts without results count as failed.
@@ -72,7 +88,9 @@ options:
     type: str
   dest:
     description:
-      - Directory for C(plan.json), C(plan.html) and C(plan.md), or for C(verify.json) and C(verify.html) of an audit.
+      - Directory for C(plan.json), C(plan.html), C(plan.md) and C(plan.xml). An audit writes the same four files with
+        the name C(verify).
+      - The XML file is a JUnit report with one test case for each host.
     type: path
   snapshot:
     description:
@@ -93,7 +111,8 @@ options:
     default: false
   readiness:
     description:
-      - Print the findings of M(metal.nodenet.nftables_readiness) instead of a plan. It writes no files.
+      - Print the findings of M(metal.nodenet.nftables_readiness) instead of a plan.
+      - The only file in O(dest) is C(nftables_readiness.xml).
     type: bool
     default: false
 attributes:
@@ -139,7 +158,7 @@ table:
   description:
     - Lines of the table. C(+) is the number of added objects, C(~) of changed and C(-) of removed objects.
     - C(configuration) means that the last-applied configuration on the node changes.
-  returned: always
+  returned: without O(begin)
   type: list
   elements: str
   sample:
@@ -147,17 +166,17 @@ table:
     - node[001-200]  kube_nat_chains  chains +4 ~2, rules +9
 summary:
   description: Number of hosts with changes, without changes, and with errors.
-  returned: always
+  returned: without O(begin)
   type: str
   sample: '201 nodes: 200 to change, 0 unchanged, 1 failed'
 groups:
   description: Groups of hosts with the same changes, with counts and the names of changed chains and sets.
-  returned: always
+  returned: without O(begin)
   type: list
   elements: dict
 differing_hosts:
   description: Hosts on which something changes.
-  returned: always
+  returned: without O(begin)
   type: list
   elements: str
 broken_hosts:
@@ -166,12 +185,12 @@ broken_hosts:
   type: list
   elements: str
 failure:
-  description: A message that names the hosts, if one has a verdict of O(fail_on). Otherwise empty.
-  returned: with O(audit) or O(merge)
+  description: A message that names the hosts, if one has a verdict of O(fail_on) or no plan. Otherwise empty.
+  returned: without O(readiness) and O(begin)
   type: str
 failed_hosts:
   description: Hosts without a plan.
-  returned: always
+  returned: without O(begin)
   type: list
   elements: str
 html:
@@ -181,6 +200,14 @@ html:
 verify_json:
   description: Path of C(verify.json).
   returned: with O(dest), for an audit
+  type: str
+verify_md:
+  description: Path of C(verify.md).
+  returned: with O(dest), for an audit
+  type: str
+junit:
+  description: Path of the JUnit file.
+  returned: with O(dest)
   type: str
 stats:
   description: The audit in a small form for M(ansible.builtin.set_stats), under a key that depends on O(hosts).

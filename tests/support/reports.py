@@ -6,9 +6,11 @@
 from __future__ import annotations
 
 import json
+from collections import Counter
 from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
+from xml.etree import ElementTree
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import (
     endpoint_chain,
@@ -83,3 +85,14 @@ def _outcomes(name: str, endpoints: Sequence[str]) -> list[dict[str, Any]]:
 def _text(outcomes: Iterable[dict[str, Any]]) -> str:
     return ", ".join(f"{outcome.get('endpoint') or outcome['result']} {outcome['percent']:.0f} %"
                      for outcome in outcomes)
+
+
+def junit_outcomes(content: bytes) -> dict[str, str]:
+    """Return ``passed``, ``skipped``, ``failure`` or ``error`` by host. The totals must agree with the cases."""
+    (suite,) = ElementTree.fromstring(content)
+    outcomes = {case.attrib["name"]: next((child.tag for child in case if child.tag != "system-out"), "passed")
+                for case in suite.iter("testcase")}
+    counts = Counter(outcomes.values())
+    assert [int(suite.attrib[name]) for name in ("tests", "failures", "errors", "skipped")] == [
+        len(outcomes), counts["failure"], counts["error"], counts["skipped"]]
+    return outcomes

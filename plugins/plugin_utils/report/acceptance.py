@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""What the user accepts in an audit: findings to ignore, and the verdicts that fail it."""
+"""What the user accepts: findings to ignore, and the verdicts that fail an audit or a plan."""
 
 from __future__ import annotations
 
@@ -23,8 +23,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings impor
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, ReportError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+
+#: The value of ``fail_on`` that concerns plans.
+CHANGES = "changes"
 
 
 def without_ignored(audit: Audit, entries: Sequence[Any]) -> tuple[Audit, int]:
@@ -60,6 +63,26 @@ def _remaining(found: Finding, patterns: Sequence[str]) -> Finding | None:
         fnmatchcase(text, pattern) for pattern in patterns for text in (name, name.partition(":")[0])))
     total = found.total - len(found.subject) + len(names)
     return None if "*" in patterns or (found.subject and not total) else found._replace(subject=names, total=total)
+
+
+def audit_fails_on(fail_on: Collection[str]) -> set[str]:
+    """Return the verdicts that fail an audit. A list that only concerns plans must not make every audit pass."""
+    return {BROKEN, DIFFERS, FAILED} if set(fail_on) == {CHANGES} else set(fail_on) - {CHANGES}
+
+
+def plan_fails_on(fail_on: Collection[str]) -> set[str]:
+    """Return what fails a plan besides errors. A list without ``changes`` is meant for audits only."""
+    return {CHANGES, NOT_COMPARED}.intersection(fail_on) if CHANGES in fail_on else set()
+
+
+def plan_failure_message(fleet: Fleet, fail_on: Collection[str]) -> str:
+    """Return why the plan fails; empty if it does not. ``fail_on``: the result of :func:`plan_fails_on`."""
+    parts = [f"{compact_hosts(fleet.failed)}: no plan, the table shows the reason"] if fleet.failed else []
+    if CHANGES in fail_on and fleet.changed_hosts:
+        parts.append(f"Changes on: {compact_hosts(fleet.changed_hosts)}")
+    if NOT_COMPARED in fail_on and fleet.not_compared:
+        parts.append(f"Not compared: {compact_hosts(fleet.not_compared)}")
+    return ". ".join(parts)
 
 
 def failure_message(audit: Audit, fail_on: Collection[str]) -> str:

@@ -62,7 +62,7 @@ class Verdict(NamedTuple):
     @property
     def lines(self) -> list[str]:
         """One text for each finding, except those in ``Audit.causes``."""
-        return [_line(one) for one in self.findings if one.severity != BROKEN]
+        return [finding_line(one) for one in self.findings if one.severity != BROKEN]
 
     @property
     def fixes(self) -> list[str]:
@@ -106,7 +106,7 @@ class Audit(NamedTuple):
     @property
     def warnings(self) -> dict[str, list[str]]:
         """Hosts by warning."""
-        return {_line(one) + f". Fix: {one.fix}" * (not one.module and one.code not in _WITH_ADVICE): hosts
+        return {finding_line(one) + f". Fix: {one.fix}" * (not one.module and one.code not in _WITH_ADVICE): hosts
                 for one, hosts in self.findings.items() if one.severity == WARNING}
 
     @property
@@ -163,7 +163,7 @@ def format_audit(audit: Audit, width: int) -> list[str]:
     if audit.warnings or audit.causes:
         lines.append("")
     for cause, hosts in audit.causes.items():
-        lines += wrap(f"{compact_hosts(hosts)}: {_line(cause)}", width, f"{cause.severity}: ", "  ")
+        lines += wrap(f"{compact_hosts(hosts)}: {finding_line(cause)}", width, f"{cause.severity}: ", "  ")
         if cause.severity == BROKEN:
             lines += wrap(f"{cause.fix} [{cause.code}]", width, "  Fix: ", "    ")
     for text, hosts in audit.warnings.items():
@@ -171,7 +171,8 @@ def format_audit(audit: Audit, width: int) -> list[str]:
     return [*map(printable, lines), "", format_summary(audit)]
 
 
-def _line(found: Finding) -> str:
+def finding_line(found: Finding) -> str:
+    """Return a finding in one line, with its first subjects."""
     names = found.subject[:_MAX_NAMES]
     more = f" and {found.total - len(names)} more" if found.total > len(names) else ""
     return ": ".join(filter(None, [found.module * (found.module != _MAIN), found.evidence, ", ".join(names) + more]))

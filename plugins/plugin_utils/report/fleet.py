@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import UNKNOWN, Finding, finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import change_keys, stored_review
@@ -103,6 +103,8 @@ class Fleet:
     groups: list[Group] = field(default_factory=list)
     #: Error message by host.
     failed: dict[str, str] = field(default_factory=dict)
+    #: Why a module had nothing to compare, by host.
+    not_compared: dict[str, list[str]] = field(default_factory=dict)
     #: Hosts by warning.
     warnings: dict[str, list[str]] = field(default_factory=dict)
     #: The ``plan_sha256`` of each module, by host.
@@ -130,7 +132,11 @@ def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str]) -
             fleet.failed[host] = error or "no module recorded a result"
             continue
         for module in modules:
-            for warning in module.warnings:
+            reasons = [f"not compared: {finding.evidence}" for finding in module.findings
+                       if finding.severity == UNKNOWN]
+            for reason in reasons:
+                fleet.not_compared.setdefault(host, []).append(f"{module.name}: {reason}")
+            for warning in (*reasons, *module.warnings):
                 fleet.warnings.setdefault(f"{module.name}: {warning}", []).append(host)
         key = _group_key(modules)
         group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)))

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import wrap
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
@@ -17,8 +18,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results impor
 
 _MODULE = "nftables_readiness"
 _INDENT = "  "
-#: Number of services that a finding names.
-_MAX_SERVICES = 6
 
 
 class Entry(NamedTuple):
@@ -76,15 +75,18 @@ def _entries(result: Mapping[str, Any]) -> list[Entry]:
             *(Entry(one["kind"], f"not checked: {one['reason']}", "", ()) for one in result["not_checked"])]
 
 
+def entry_lines(entry: Entry) -> list[str]:
+    """Return what happens, what to do, and the first services."""
+    return list(filter(None, (entry.text, entry.action and f"to do: {entry.action}", first_of(entry.services))))
+
+
 def format_readiness(found: Readiness, width: int) -> list[str]:
     """Return the findings as lines, which are not longer than ``width`` if possible, and a summary as the last one."""
     lines = []
     for entry, hosts in found.entries.items():
         lines += wrap(compact_hosts(hosts), width, f"{entry.kind:<20}", " " * 20)
-        names = ", ".join(entry.services[:_MAX_SERVICES])
-        more = len(entry.services) - _MAX_SERVICES
-        for text in (entry.text, entry.action and f"to do: {entry.action}", names + (f" and {more} more" * (more > 0))):
-            lines += wrap(text, width, _INDENT, _INDENT * 2) if text else []
+        for text in entry_lines(entry):
+            lines += wrap(text, width, _INDENT, _INDENT * 2)
         lines.append("")
     for host, error in found.failed.items():
         lines += wrap(error, width, f"{'failed':<20}{host}: ", " " * 20)

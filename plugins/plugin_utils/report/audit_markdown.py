@@ -1,0 +1,38 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Formats an audit as Markdown, for the summary of a CI job or a ticket."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import BROKEN, NOTE
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, finding_line, format_summary
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import warnings_section
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.markdown import as_text, bullets, section, table
+
+
+def format_audit_markdown(audit: Audit, about: Mapping[str, str], notes: Sequence[str]) -> str:
+    """Return the content of ``verify.md``: the verdicts, then the reasons with their fixes, the worst first."""
+    groups = list(reversed(audit.groups.items()))
+    lines = ["# Audit", "", format_summary(audit) + ".", "",
+             *bullets([*(f"{name}: {value}" for name, value in about.items()), *notes]), "",
+             *table(("verdict", "kube-proxy", "nodes"),
+                    ((group.verdict, group.version, compact_hosts(hosts)) for group, hosts in groups)),
+             *section("What breaks services", _causes(audit, BROKEN))]
+    for group, hosts in groups:
+        lines += section(f"{group.verdict}: {compact_hosts(hosts)}",
+                         bullets([*group.lines, *(f"Fix: {fix}" for fix in group.fixes)]))
+    lines += [*warnings_section(audit.warnings), *section("Notes", _causes(audit, NOTE))]
+    return "\n".join(lines) + "\n"
+
+
+def _causes(audit: Audit, severity: str) -> list[str]:
+    lines = []
+    for cause, hosts in audit.causes.items():
+        if cause.severity == severity:
+            lines += [*bullets([f"{compact_hosts(hosts)}: {finding_line(cause)}"]),
+                      f"  - Fix: {as_text(cause.fix)} ({as_text(cause.code)})"]
+    return lines
