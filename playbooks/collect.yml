@@ -21,6 +21,11 @@
     fleet_reads_only: true
     fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 }}"
   tasks:
+    - name: Remove the report of the last run
+      ansible.builtin.import_tasks: tasks/begin_report.yml
+      vars:
+        fleet_audit: true
+
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 

@@ -1,6 +1,6 @@
 ---
-# Merges the results of several runs of verify.yml, such as the slices of a job, into one table, verify.json and
-# verify.html. Fails if a node is broken, differs, could not be checked, or is in no result. It connects to no node.
+# Merges the results of several runs of verify.yml, such as the slices of a job, into one table and the files of
+# verify.yml. Fails if a node is broken, differs, could not be checked, or is in no result. It connects to no node.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.merge_reports -e @stats-1.json -e @stats-2.json
 #
@@ -17,17 +17,22 @@
   gather_facts: false
   vars_files:
     - vars/fleet.yml
+  vars:
+    fleet_audit: true
+    fleet_files: "{{ [nodenet_reports | default([])] | flatten | map('expanduser') | map('realpath') | list }}"
   tasks:
+    - name: Remove the report of the last run
+      ansible.builtin.import_tasks: tasks/begin_report.yml
+
     - name: Merge the results
       metal.nodenet.plan_report:
-        merge: "{{ query('ansible.builtin.vars', *fleet_slices) + fleet_files | map('realpath') | list }}"
+        merge: "{{ query('ansible.builtin.vars', *fleet_slices) + fleet_files }}"
         hosts: "{{ ansible_play_hosts_all }}"
         ignore: "{{ nodenet_ignore | default(omit) }}"
         fail_on: "{{ nodenet_fail_on | default(omit) }}"
         dest: "{{ fleet_dir }}"
       vars:
         fleet_slices: "{{ query('ansible.builtin.varnames', '^nodenet_verify_[0-9a-f]{12}$') }}"
-        fleet_files: "{{ [nodenet_reports | default([])] | flatten | map('expanduser') | list }}"
       run_once: true
       register: fleet_report
 

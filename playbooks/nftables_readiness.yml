@@ -1,10 +1,12 @@
 ---
 # Lists what changes for each service and node when kube-proxy switches from iptables or IPVS mode to nftables mode, and
 # what to do before. Fails if a node is not ready. Changes no rules, but stores the cluster file in the nodes' cache.
+# On the controller it writes the JUnit file nftables_readiness.xml.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.nftables_readiness
 #
-# Variables: nodenet_hosts, those of plan.yml that name the source of the cluster, node_name and node_state_dir.
+# Variables: nodenet_hosts, nodenet_dir, those of plan.yml that name the source of the cluster, node_name and
+# node_state_dir.
 - name: Read the cluster
   hosts: "{{ fleet_hosts }}"
   strategy: linear
@@ -17,6 +19,11 @@
     fleet_ignore_plan: true
     fleet_reads_only: true
   tasks:
+    - name: Remove the report of the last run
+      ansible.builtin.import_tasks: tasks/begin_report.yml
+      vars:
+        fleet_readiness: true
+
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
@@ -32,6 +39,7 @@
     fleet_ignore_plan: true
     fleet_reads_only: true
     fleet_readiness: true
+    fleet_dest: "{{ fleet_dir }}"
   tasks:
     - name: Compare both modes
       metal.nodenet.nftables_readiness:

@@ -1,7 +1,7 @@
 ---
 # Shows in one table what apply.yml would change on each node. Changes no rules, but stores the cluster file in the
 # cache of the nodes. On the controller it writes a report to review, plan.html for browsers and plan.md for terminals,
-# and plan.json, which apply.yml can enforce.
+# the JUnit file plan.xml, and plan.json, which apply.yml can enforce.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.plan
 #
@@ -27,6 +27,7 @@
 #   nodenet_service_cidrs, nodenet_node_networks
 #                                     networks that must not overlap with each other or with IP pools
 #   nodenet_overlaps                  what to do if they overlap: fail (default), warn or ignore
+#   nodenet_fail_on                   if this list has the entry changes, fail if a node would change. See docs/ci.md
 #   nodenet_dir                       directory on the controller for snapshots and plans (default .nodenet, beside the
 #                                     inventory)
 - name: Read the cluster
@@ -38,6 +39,9 @@
     - vars/hosts.yml
     - vars/fleet.yml
   tasks:
+    - name: Remove the report of the last run
+      ansible.builtin.import_tasks: tasks/begin_report.yml
+
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
@@ -67,8 +71,8 @@
         msg: "Review {{ fleet_report.html }}, then pass {{ fleet_report.plan_json }} to apply.yml as nodenet_plan"
       run_once: true
 
-    - name: Fail if a node could not be planned
+    - name: Fail if a node could not be planned, or if changes are not accepted
       ansible.builtin.fail:
-        msg: "{{ fleet_report.failed_hosts | metal.nodenet.compact_hosts }}: no plan, the table shows the reason"
+        msg: "{{ fleet_report.failure }}"
       run_once: true
-      when: fleet_report.failed_hosts | length > 0
+      when: fleet_report.failure | length > 0

@@ -2,7 +2,8 @@
 # Checks whether all nodes have the rules and sets that kube-proxy and Calico would write for the cluster, and whether
 # other rules, routes or sysctls break services. Prints a verdict for each group of equal nodes, and names causes and
 # services. Changes nothing on the nodes. On the controller it writes verify.json with the findings, and verify.html, a
-# page with the rules that differ and what they mean for traffic. It publishes a small result for merge_reports.yml.
+# page with the rules that differ and what they mean for traffic. verify.md and the JUnit file verify.xml are for
+# CI. It publishes a small result for merge_reports.yml.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.verify
 #
@@ -39,6 +40,11 @@
     fleet_of_saves: "{{ nodenet_saves | default('') is truthy }}"
     fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 and not fleet_of_saves }}"
   tasks:
+    - name: Remove the report of the last run
+      ansible.builtin.import_tasks: tasks/begin_report.yml
+      vars:
+        fleet_audit: true
+
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 

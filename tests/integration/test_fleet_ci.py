@@ -20,7 +20,7 @@ def fleet(tmp_path):
         pass
     with node() as empty:
         created = Fleet(tmp_path, {"node1": empty, "node2": lost}, nodenet_cluster_file="cluster.json",
-                        node_calico_nat=False)
+                        node_calico_nat=False, node_name="{{ inventory_hostname }}")
         created.write("cluster.json", cluster(["10.244.1.5"]))
         yield created
 

@@ -67,13 +67,9 @@ def audit_cases(audit: Audit, fail_on: Collection[str], not_compared: Collection
     """Yield the cases of an audit. ``not_compared``: those hosts, also if the user ignores that finding."""
     for host, result in audit.hosts.items():
         # The order of VERDICTS, so that the first line explains the verdict.
-        findings = sorted(result.findings, key=lambda finding: (
-            [*VERDICTS, finding.severity].index(finding.severity)))
-        details = []
-        for finding in findings:
-            details.append(f"{finding_line(finding)} [{finding.code}]")
-            if finding.severity != INFO:
-                details.append(f"  Fix: {finding.fix}")
+        findings = sorted(result.findings, key=lambda finding: [*VERDICTS, finding.severity].index(finding.severity))
+        details = [*(f"{finding_line(finding)} [{finding.code}]" for finding in findings),
+                   *dict.fromkeys(f"Fix: {finding.fix}" for finding in findings if finding.severity != INFO)]
         failing = {VERDICTS.get(finding.severity) for finding in findings}.intersection(fail_on)
         verdict = NOT_COMPARED if result.verdict == OK and host in not_compared else result.verdict
         if failing:

@@ -11,9 +11,10 @@ from collections.abc import Iterable, Sequence
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 
 _markup = re.compile(r"""
-    [\\`*<|$@\#] | &\S | \S~ | (?<![^\W_])_ | _(?![^\W_])   # emphasis, code, HTML, cells, formulas, mentions
-  | \][(\[] | !\S | :// | www\. | :[\w+-]+: | [{\[][+-]      # links, images, emoji, GitLab's inline diffs
-  | ^(?:[>\[~] | (?:[-+=]+|\d+[.)])(?=\ |$))                # what begins a block
+    [\\`*<|$@\#] | &\S | \S~ | (?<![^\W_])_ | _(?![^\W_])    # emphasis, code, HTML, cells, formulas, mentions
+  | \][(\[] | !\S | :// | www\. | :(?!\d\d:)[\w+-]+:         # links, images, emoji
+  | [{\[][+-]                                                # GitLab's inline diffs
+  | ^(?:[>\[~] | (?:[-+=]+|\d+[.)])(?=\ |$))                 # what begins a block
 """, re.VERBOSE | re.IGNORECASE).finditer
 
 
