@@ -70,6 +70,7 @@ def test_an_armed_run_can_be_rolled_back_by_hand(agent: Agent) -> None:
     agent.wait_until_disarmed()
     files = agent.files()
     assert json.loads(files.pop("guard/last.json"))["outcome"] == "rolled_back"
+    assert json.loads(files.pop("guard/history.json"))["runs"][-1]["outcome"] == "rolled_back"
     assert files == configurations
     assert not agent.guard("rolled_back", "run-1")["changed"]
     failed = agent.guard("confirmed", "run-1")
@@ -90,7 +91,7 @@ def test_a_node_rolls_back_after_the_deadline(agent: Agent) -> None:
         agent.node.iptables("-D", "FORWARD", "-p", "tcp", "--dport", "4", "-j", "DROP", family=family)
     assert everything(agent.node) == old
     files = agent.files()
-    files.pop("guard/last.json")
+    del files["guard/last.json"], files["guard/history.json"]
     assert files == configurations
     failed = agent.guard("confirmed", "run-1")
     assert failed["failed"]
