@@ -41,5 +41,6 @@ build_ignore:
   # Everything except the README.
   - tests/conformance/cases/[!R]*
   - tests/conformance/felix/cases/[!R]*
+  - tests/conformance/felix/cluster/[!R]*
   - tests/bench
   - tests/upgrade/releases

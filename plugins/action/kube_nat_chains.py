@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, CACHE_SUFFIX
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.imposed import imposed_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import with_options
@@ -125,8 +126,10 @@ def _with_traffic_in_diff(result: dict[str, Any]) -> dict[str, Any]:
     traffic = result.get("traffic")
     if not traffic or not result.get("diff"):
         return result
-    lines = [change["text"] for change in traffic["changes"]] or ["no change for connections"]
-    more = traffic["count"] - len(traffic["changes"])
-    lines += [f"{more} more changes"] * (more > 0) + ["more destinations were not compared"] * (not traffic["complete"])
-    text = "".join(f"# {printable(line)}\n" for line in lines)
+    lines = [change["text"] for change in traffic["changes"]]
+    if traffic["count"] > len(lines):
+        lines.append(f"{traffic['count'] - len(lines)} more changes")
+    if not traffic["complete"]:
+        lines.append(unfinished_of(traffic))
+    text = "".join(f"# {printable(line)}\n" for line in lines or ["no change for connections"])
     return {**result, "diff": [{"prepared": f"# What changes for connections:\n{text}"}, *result["diff"]]}

@@ -314,18 +314,22 @@ remembered:
 traffic:
   description:
     - What the plan changes for new connections. Computed from all rules on the node, also those of other programs.
-    - C(count) is 0 if only the form of the rules changes. C(effects) has the number of changes by effect, see
-      O(refuse).
-    - C(changes) has the first 100 changes, the most harmful effect first. C(complete) is false if only the first
-      destinations were compared, because the plan affects more than 200.
+    - C(count) is the number of changes. It is 0 if only the form of the rules changes. C(effects) has their number by
+      effect, see O(refuse).
+    - C(changes) has the first 100 changes, the most harmful effect first. The C(subject) of a change is its service,
+      or a text such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
+    - C(complete) is false if there may be more changes, also if C(count) is 0. C(unfinished) then has the reason. The
+      plan affects more than 200 destinations, the budget is used up, or too many rules cannot be evaluated.
   returned: in check mode, if something changes
   type: dict
   sample:
     complete: true
+    unfinished: ''
     count: 1
     effects: {endpoints: 1}
     changes:
-      - service: default/web:http
+      - subject: default/web:http
+        service: default/web:http
         protocol: tcp
         destination: 10.96.0.80:80
         source: anywhere

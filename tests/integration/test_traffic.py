@@ -75,7 +75,7 @@ def test_pools_that_are_no_longer_masqueraded(kube_node: Node) -> None:
     kube_node.module(**pools(True))
     result = kube_node.module(check=True, **pools(False))
     assert result["traffic"]["effects"] == {"unmasqueraded": 1}
-    assert texts(result) == ["all but 10.244.0.0/15 from 10.244.0.0/16: masqueraded → source kept"]
+    assert texts(result) == ["pods of the pool a to the outside: masqueraded → source kept"]
     assert kube_node.module(**pools(False), refuse=["unmasqueraded"])["failed"]
 
 
@@ -85,8 +85,8 @@ def test_too_many_conditions_that_cannot_be_evaluated(nft_node: Node) -> None:
                     for length in range(100, 109))
     nft_node.load("ipv4", f"*filter\n{rules}COMMIT\n")
     result = run(nft_node, "10.244.2.7", check=True)
-    assert "traffic" not in result
-    assert "The effects on connections are unknown. packets meet more than 8 conditions" in "".join(result["notes"])
+    assert not result["traffic"]["complete"]
+    assert "not all connections were compared (packets meet more than 8 conditions" in "".join(result["notes"])
     # The option cannot be obeyed.
     assert run(nft_node, "10.244.2.7", refuse=["dropped"])["failed"]
     assert run(nft_node, "10.244.2.7")["changed"]

@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.difference
     STALE,
     shortened,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import subject_of, unfinished_of
 
 _KINDS = {MISSING: "missing", CHANGED: "changed", LEFT_OVER: "left over"}
 #: A repair would have these effects, so they are missing now.
@@ -81,10 +82,12 @@ def _drift(module: str, found: Mapping[str, Any], now: datetime) -> Iterator[Fin
 def _traffic(module: str, traffic: Mapping[str, Any]) -> Iterator[Finding]:
     for effect in _EFFECTS:
         count = traffic["effects"].get(effect, 0)
-        names = [one["service"] or one["destination"] for one in traffic["changes"] if effect in one["effects"]]
+        names = [subject_of(one) for one in traffic["changes"] if effect in one["effects"]]
         if count:
             yield finding(f"not-{effect}", module, f"traffic not {effect}{', among others' * (count > len(names))}",
                           list(dict.fromkeys(names)))
+    if unfinished_of(traffic):
+        yield finding("traffic-unknown", module, unfinished_of(traffic))
 
 
 def format_age(since: datetime, now: datetime) -> str:

@@ -42,6 +42,7 @@ CODES = {
     "not-compared": (UNKNOWN, "Do what the message says, or leave the node out with nodenet_hosts"),
     "other-proxy": (UNKNOWN, "Check services with the tools of that proxy"),
     "no-traffic-effect": (INFO, "Repair the rules when it is convenient"),
+    "traffic-unknown": (INFO, "Repair the rules as if connections failed, or check single ones with explain"),
     "not-judged": (INFO, "Allow the verb watch for the resources that the audit lists"),
     "calico-not-planned": (INFO, "Set node_calico_nat"),
     "calico-not-found": (WARNING, "Start Felix, or set node_calico_nat"),

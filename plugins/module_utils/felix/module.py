@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from functools import partial
 
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names import address_names
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
     FELIX_PROGRAMS,
@@ -22,11 +24,12 @@ Desired = Callable[[str, bool], "tuple[DesiredState, list[str]]"]
 
 
 def state_provider(node: NodeState, families: Sequence[str] | None, desired: Desired,
-                   absent: Callable[[str], DesiredState], input_warnings: Sequence[str] = ()) -> IptablesDataplane:
+                   absent: Callable[[str], DesiredState], input_warnings: Sequence[str] = (),
+                   pools: Sequence[Pool] = ()) -> IptablesDataplane:
     """Return the state provider of one manager.
 
     ``families``: those that Felix manages, None for all. Nothing changes in the others. ``input_warnings`` are for runs
-    that need the desired state.
+    that need the desired state. ``pools`` have the names for effects on connections.
     """
     warnings: list[str] = []
 
@@ -38,7 +41,7 @@ def state_provider(node: NodeState, families: Sequence[str] | None, desired: Des
         return state
 
     return IptablesDataplane(desired_state, lambda family, _current: absent(family), partial(other_agents, node),
-                             warnings)
+                             warnings, address_names=partial(address_names, pools=pools))
 
 
 def other_agents(node: NodeState) -> list[OtherProgram]:

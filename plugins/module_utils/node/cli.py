@@ -93,13 +93,16 @@ def _run(options: argparse.Namespace) -> bool:
         return True
     if options.command == "compare":
         from ansible_collections.metal.nodenet.plugins.module_utils.node.compare_saves import compare_saves
+        from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
 
         traffic = compare_saves(options.before, options.after, options.address)
-        lines = [change["text"] for change in traffic["changes"]] or ["no difference for connections"]
-        _print(lines)
+        lines = [change["text"] for change in traffic["changes"]]
+        if not traffic["complete"]:
+            lines.append(unfinished_of(traffic))
+        _print(lines or ["no difference for connections"])
         for warning in traffic["warnings"]:
             log(warning)
-        if traffic["count"] > len(traffic["changes"]) or not traffic["complete"]:
+        if traffic["count"] > len(traffic["changes"]):
             log("there are more differences")
         return True
     if options.command == "roll-back":

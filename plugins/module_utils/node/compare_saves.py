@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.all_rules import read_all_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names import address_names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import port_name_in
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import known_addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE, service_in
@@ -39,7 +40,8 @@ def compare_saves(before: str, after: str, node_addresses: Sequence[str] = ()) -
         try:
             old, new = (read_all_rules(node, family, node_addresses)[0] for node in nodes)
             tables = [table for table in (old.tables.get(TABLE), new.tables.get(TABLE)) if isinstance(table, NftTable)]
-            changes.append(RulesChange(old, new, _changed_sets(old, new), known_addresses((), family, tables)))
+            addresses = known_addresses((), family, tables)._replace(names=address_names(old, new))
+            changes.append(RulesChange(old, new, _changed_sets(old, new), addresses))
         except BackendError as error:
             if family == IPV4 or not error.missing:
                 raise

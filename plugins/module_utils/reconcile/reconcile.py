@@ -27,7 +27,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_clean
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import check_traffic
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import traffic_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import traffic_of, unfinished_of
 
 
 def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]], context: RunContext,
@@ -60,10 +60,9 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
                     "cause": Notice("stale-flows", f"{flow_count} connection-tracking flows lead to removed endpoints")}
         if changed and options.check_mode:
             with timer.phase("traffic"):
-                try:
-                    result["traffic"] = traffic_of(plan.rules_changes(), plan.service_of)
-                except NetfilterError as error:
-                    result["notes"].append(f"The effects on connections are unknown. {error}")
+                result["traffic"] = traffic_of(plan.rules_changes(), plan.service_of)
+            if not result["traffic"]["complete"]:
+                result["notes"].append(f"Some effects are unknown: {unfinished_of(result['traffic'])}")
         return result
 
     writes = changed and not options.check_mode

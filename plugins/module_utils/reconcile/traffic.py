@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffi
     KnownAddresses,
     RulesChange,
     traffic_of,
+    unfinished_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import union
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
@@ -31,7 +32,7 @@ def known_pods(family: str, networks: Iterable[str]) -> KnownAddresses:
 
 
 def check_traffic(changes: Iterable[RulesChange], service_of: Callable[[str], str], refuse: Sequence[str]) -> None:
-    """Raise ``NetfilterError`` if the plan has an effect on traffic that the option ``refuse`` names."""
+    """Raise ``NetfilterError`` if the plan has an effect that the option ``refuse`` names, or may have one."""
     traffic = traffic_of(changes, service_of, limit=_ALL)
     found = {effect: traffic["effects"][effect] for effect in refuse if effect in traffic["effects"]}
     if found:
@@ -39,3 +40,6 @@ def check_traffic(changes: Iterable[RulesChange], service_of: Callable[[str], st
         counts = ", ".join(f"{effect} {count}" for effect, count in found.items())
         raise NetfilterError(f"refuse: the plan has effects on connections that this option refuses ({counts}), so "
                              f"nothing was written. {'; '.join(texts[:_MAX_TEXTS])}")
+    if not traffic["complete"]:
+        raise NetfilterError(f"refuse: {unfinished_of(traffic)}, so the plan may have effects that this option "
+                             "refuses. Nothing was written. Review the diff, and apply it without refuse.")

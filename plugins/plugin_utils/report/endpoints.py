@@ -11,6 +11,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import subject_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN
 
 
@@ -63,5 +64,5 @@ def review_traffic(traffic: Mapping[str, Any] | None, changes: Collection[Change
 
 def harmful_effects(traffic: Mapping[str, Any] | None) -> set[tuple[str, str]]:
     """Return each harmful effect with its service or destination."""
-    return {(PLAN.effects[effect], one.get("service") or one["destination"])
+    return {(PLAN.effects[effect], subject_of(one))
             for one in (traffic or {}).get("changes", ()) for effect in one["effects"] if effect in PLAN.harmful}

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import f
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import UNKNOWN, Finding, finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
 from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import change_keys, stored_review
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.endpoints import (
@@ -92,7 +93,7 @@ class Group:
         changed = [module for module in self.modules if module.changed and (module.diff or module.traffic)]
         parts = [read_traffic(module.traffic) for module in changed if module.traffic]
         total = add_traffic(parts, view)
-        return total if len(parts) == len(changed) or total.count else None
+        return total if len(parts) == len(changed) or total.count or total.unfinished else None
 
 
 @dataclass
@@ -164,6 +165,9 @@ def _add_review(fleet: Fleet, host: str, shown: ModuleResult, module: ModuleResu
         return shown
     for name in module.review["moved"]:
         fleet.moved.setdefault(name, []).append(host)
+    if module.traffic and (unfinished := unfinished_of(module.traffic)):
+        # A group shows the effects on its first host, and none if only endpoints move.
+        fleet.warnings.setdefault(f"with the current endpoints, {unfinished}", []).append(host)
     hidden = sorted(harmful_effects(module.traffic) - harmful_effects(shown.traffic))
     if hidden:
         effects = first_of(f"{name} is {effect}" for effect, name in hidden)
@@ -253,7 +257,8 @@ def _group_key(modules: Sequence[ModuleResult]) -> str:
     """Return a key that is equal for hosts with the same changes. Warnings can differ."""
     parts = [[module.name, module.changed, change_keys(module.review["changes"])] if "changes" in module.review else
              [module.name, module.changed, module.plan_sha256, module.configuration_changed,
-              list(map(dict, module.diff)), sorted((module.traffic or {}).get("effects") or ())]
+              list(map(dict, module.diff)), sorted((module.traffic or {}).get("effects") or ()),
+              (module.traffic or {}).get("complete", True)]
              for module in modules]
     parts.append([module.option_changes for module in modules])
     return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()

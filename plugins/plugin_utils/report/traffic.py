@@ -10,6 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import subject_of, unfinished_of
+
 #: Number of services that a line of a table names.
 _MAX_NAMES = 6
 
@@ -30,6 +32,8 @@ class Outcome(NamedTuple):
     reason: str
     #: The name of the pod that is the endpoint, if it is known.
     pod: str = ""
+    #: What connections that keep their destination are called, such as ``forwarded``; empty for the usual term.
+    label: str = ""
 
 
 class Change(NamedTuple):
@@ -46,6 +50,8 @@ class Change(NamedTuple):
     after: tuple[Outcome, ...]
     #: The change in one line.
     text: str
+    #: What the change is listed under: the service port, a text such as ``floating IP 192.0.2.7``, or the destination.
+    subject: str
 
 
 @dataclass(frozen=True)
@@ -56,6 +62,8 @@ class Traffic:
     #: Number of changes by effect.
     effects: Mapping[str, int]
     changes: Sequence[Change]
+    #: Says that there may be more changes, and why; empty if all connections were compared.
+    unfinished: str = ""
 
 
 class View(NamedTuple):
@@ -101,16 +109,17 @@ def read_traffic(field: Mapping[str, Any]) -> Traffic:
     changes = [Change(service=str(change.get("service") or ""), protocol=str(change.get("protocol") or ""),
                       destination=str(change.get("destination") or "any"), source=str(change.get("source") or "any"),
                       effects=tuple(change.get("effects") or ()), before=_outcomes(change.get("before")),
-                      after=_outcomes(change.get("after")), text=str(change.get("text") or ""))
+                      after=_outcomes(change.get("after")), text=str(change.get("text") or ""),
+                      subject=subject_of(change))
                for change in field.get("changes") or ()]
-    return Traffic(int(field.get("count") or 0), dict(field.get("effects") or {}), changes)
+    return Traffic(int(field.get("count") or 0), dict(field.get("effects") or {}), changes, unfinished_of(field))
 
 
 def _outcomes(entries: Iterable[Mapping[str, Any]] | None) -> tuple[Outcome, ...]:
     return tuple(Outcome(str(entry.get("result") or "unknown"), str(entry.get("endpoint") or ""),
                          float(entry.get("percent") or 0), bool(entry.get("masqueraded")),
                          tuple(map(str, entry.get("chains") or ())), str(entry.get("reason") or ""),
-                         str(entry.get("pod") or ""))
+                         str(entry.get("pod") or ""), str(entry.get("label") or ""))
                  for entry in entries or ())
 
 
@@ -120,21 +129,28 @@ def add_traffic(parts: Sequence[Traffic], view: View) -> Traffic:
     for part in parts:
         effects.update(part.effects)
     changes = sorted((change for part in parts for change in part.changes), key=view.harm)
-    return Traffic(sum(part.count for part in parts), effects, changes)
+    return Traffic(sum(part.count for part in parts), effects, changes,
+                   "; ".join(dict.fromkeys(part.unfinished for part in parts if part.unfinished)))
 
 
 def describe_effects(traffic: Traffic, view: View) -> str:
     """Return the number of changes by effect, such as ``1 dropped, 2 other endpoints``."""
-    return ", ".join(f"{traffic.effects[effect]} {label}" for effect, label in view.effects.items()
-                     if traffic.effects.get(effect)) or view.unchanged
+    counts = [f"{traffic.effects[effect]} {label}" for effect, label in view.effects.items()
+              if traffic.effects.get(effect)]
+    return ", ".join([*counts, *filter(None, [traffic.unfinished])]) or view.unchanged
 
 
 def harmful_lines(traffic: Traffic, view: View) -> Iterator[str]:
-    """Yield each harmful effect with the services that it concerns, such as ``dropped: default/web:http``."""
+    """Yield each harmful effect with the services that it concerns, such as ``dropped: default/web:http``.
+
+    An unfinished comparison gets a line, too, because it may have missed such effects.
+    """
     for effect in view.harmful:
         count = traffic.effects.get(effect, 0)
-        found = [change.service or change.destination for change in traffic.changes if effect in change.effects]
+        found = [change.subject for change in traffic.changes if effect in change.effects]
         names = list(dict.fromkeys(found))
         if count:
             more = ["…"] if count > len(found) or len(names) > _MAX_NAMES else []
             yield f"{view.effects[effect]}: {', '.join(names[:_MAX_NAMES] + more)}"
+    if traffic.unfinished:
+        yield traffic.unfinished

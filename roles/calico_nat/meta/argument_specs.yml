@@ -483,8 +483,9 @@ argument_specs:
           - V(refused) - connections that did not arrive before are rejected instead
             of dropped, or the reverse.
           - V(unknown) - a new rule has a target that the module cannot evaluate.
-          - The check compares all destinations that the plan affects, and takes
-            about 10 milliseconds for each.
+          - The check compares all destinations that the plan affects. If it cannot
+            finish, for example because its budget is used up, the module also fails
+            before it writes.
         type: list
         elements: str
         choices:

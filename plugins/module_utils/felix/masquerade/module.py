@@ -49,7 +49,7 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunCon
         return desired_state(pools, replace(options, random_fully=random_fully), family, all_hosts)
 
     return state_provider(context.node, params["families"], desired, lambda family: absent_state(family, options),
-                          [*warnings, *pool_warnings, *host_warnings, *external_warnings])
+                          [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools)
 
 
 CALICO_MASQ = ModuleDefinition("calico_masq", ("nat",), build, absent_state, detect=detect)

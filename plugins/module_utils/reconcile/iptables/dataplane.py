@@ -27,6 +27,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane 
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import FamilyState, PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import summarize_differences
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import IptablesPlan
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import AddressName
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 
 
 class IptablesDataplane(NamedTuple):
@@ -46,6 +48,8 @@ class IptablesDataplane(NamedTuple):
     titles: Callable[[Mapping[str, Sequence[str]]], dict[str, str]] = lambda _removals: {}
     #: The networks of pods, if they are known.
     pods: Sequence[str] = ()
+    #: Return what users call the addresses in the rules before and after a change.
+    address_names: Callable[[RuleSet, RuleSet], Sequence[AddressName]] = lambda _before, _after: ()
     #: Return the service that the comment of a rule names; empty if it names none.
     service_of: Callable[[str], str] = lambda _rule: ""
     #: The addresses of the node, for rules that were saved on another machine.

@@ -94,9 +94,10 @@ class IptablesPlan:
                 before = RuleSet(family, change.state.current.dump.tables,
                                  Addresses.of_node(self._node, family, self._dataplane.node_addresses),
                                  _find_set(self._node, change, {}))
-                yield RulesChange(before, before.with_tables(
-                    change.tables_after, _find_set(self._node, change, changed_sets) if changed_sets else None),
-                    changed_sets, known_pods(family, self._dataplane.pods))
+                after = before.with_tables(change.tables_after,
+                                           _find_set(self._node, change, changed_sets) if changed_sets else None)
+                yield RulesChange(before, after, changed_sets, known_pods(family, self._dataplane.pods)._replace(
+                    names=self._dataplane.address_names(before, after)))
 
     def rules_around(self, change: RulesChange) -> RulesChange:
         """Return the rules before and after a run that also carries out this plan."""

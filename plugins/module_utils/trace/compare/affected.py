@@ -77,7 +77,10 @@ class AffectedDestinations:
             if len(found) > self._limit:
                 break
         separate = [each for one in _largest(found.values()) for each in self._separate(one)]
-        self.complete = self.complete and len(separate) <= self._limit
+        self.complete = self.complete and max(len(found), len(separate)) <= self._limit
+        # If there are too many, the ranges of addresses matter most.
+        if not self.complete:
+            separate.sort(key=lambda destination: only(destination.addresses) is not None)
         return separate[:self._limit]
 
     def _changed_rules(self) -> Iterator[tuple[str, str, Sequence[str]]]:
@@ -173,16 +176,17 @@ class AffectedDestinations:
                         yield entering
 
     def _separate(self, destination: Destination) -> Iterator[Destination]:
-        """Yield a destination. If rules name many of its addresses, yield each of these and the rest."""
+        """Yield a destination. If rules name many of its addresses, yield the rest first, and each of these."""
+        named: Collection[int] = ()
         if only(destination.addresses) is None:
             named = dict.fromkeys(address for rules in self._sets for address in rules.named_addresses(
                 destination.addresses))
-            if len(named) > _MANY_ADDRESSES:
-                for address in islice(named, self._limit):
-                    yield destination._replace(addresses=single(address))
-                destination = destination._replace(
-                    addresses=subtract(destination.addresses, union(map(single, named))))
-        yield destination
+        if len(named) <= _MANY_ADDRESSES:
+            yield destination
+            return
+        yield destination._replace(addresses=subtract(destination.addresses, union(map(single, named))))
+        for address in islice(named, self._limit):
+            yield destination._replace(addresses=single(address))
 
 
 def _matching(model: RuleTable, rule: str, destination: Destination) -> list[Branch]:

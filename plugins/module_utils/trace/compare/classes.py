@@ -1,22 +1,29 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Divides packets into classes that a rule set treats equally."""
+"""Divides packets into classes that two rule sets treat differently."""
 
 from __future__ import annotations
 
+import operator
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import SOURCE, Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.diagrams import ANSWERS, Diagrams, Node
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
+    IN_INTERFACE,
+    OUT_INTERFACE,
+    Branch,
+    Packets,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
     Ranges,
     contains,
     intersect,
     only,
-    subtract,
-    union,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT
 
@@ -49,26 +56,6 @@ class PacketClass(NamedTuple):
     #: See ``Branch.assumptions``.
     assumptions: frozenset[tuple[str, bool]] = frozenset()
 
-    def divide(self, other: PacketClass) -> tuple[PacketClass | None, list[PacketClass]]:
-        """Return the part that also belongs to the other class, and the rest in disjoint parts."""
-        rest = []
-        common = self
-        for position, values in enumerate(other.packets):
-            found = common.packets[position]
-            inside = intersect(found, values)
-            if inside != found:
-                rest.append(common.restrict(position, subtract(found, values)))
-                if not inside:
-                    return None, rest
-                common = common.restrict(position, inside)
-        for text, value in other.assumptions - common.assumptions:
-            opposite = common.assumptions | {(text, not value)}
-            rest.append(common._replace(assumptions=opposite))
-            if opposite == common.assumptions:
-                return None, rest
-            common = common._replace(assumptions=common.assumptions | {(text, value)})
-        return common, rest
-
     def restrict(self, position: int, values: Ranges) -> PacketClass:
         """Return the class with other values of one field."""
         fields = list(self.packets)
@@ -76,55 +63,96 @@ class PacketClass(NamedTuple):
         return self._replace(packets=Packets(*fields))
 
 
-class Way(NamedTuple):
-    """A way that packets of a class take."""
-
-    who: PacketClass
-    outcome: Outcome
-    share: float
+#: The outcomes with their shares, before and after a change.
+_Fates = tuple[tuple[tuple[Outcome, float], ...], ...]
 
 
-def ways_of(ends: Sequence[End]) -> Iterator[Way]:
-    """Yield the ways that a trace has found.
+def changed_classes(diagrams: Diagrams, sent: Packets, before: Sequence[End],
+                    after: Sequence[End]) -> Iterator[tuple[PacketClass, Shares, Shares]]:
+    """Yield the classes of packets that two traces treat differently, with what happens to them in each.
 
-    Connections from an endpoint to itself are usually masqueraded. This becomes a part of the outcome. Otherwise, each
-    endpoint would be a class of its own.
+    Classes do not distinguish interfaces. They overlap where the result depends on the interface.
     """
-    to_itself: dict[object, list[End]] = {}
-    others: dict[object, list[End]] = {}
+    old, new = (_share_diagrams(diagrams, sent, ends) for ends in (before, after))
+    if old == new:
+        return
+    # Most endpoints of a service have the same diagram.
+    distinct = list(dict.fromkeys([*old.values(), *new.values()]))
+    positions = {node: position for position, node in enumerate(distinct)}
+    all_shares = diagrams.fold(operator.concat, [diagrams.convert(lambda share: (share,), node) for node in distinct])
+    numbers: dict[_Fates, int] = {}
+
+    def numbered(values: Sequence[float]) -> frozenset[int]:
+        fates = [{outcome: values[positions[node]] for outcome, node in side.items() if values[positions[node]]}
+                 for side in (old, new)]
+        if fates[0] == fates[1]:
+            return frozenset()
+        return frozenset([numbers.setdefault(tuple(tuple(fate.items()) for fate in fates), len(numbers))])
+
+    assumed = {text for end in (*before, *after) for text, _answer in end.branch.assumptions}
+    changes = diagrams.convert(numbered, all_shares, {IN_INTERFACE, OUT_INTERFACE, *diagrams.conditions} - assumed)
+    for fates, number in numbers.items():
+        for values, _value in diagrams.paths(diagrams.convert(partial(_has, number), changes)):
+            who = PacketClass(Packets(*(values.get(position, ANY) for position in range(len(sent)))), frozenset(
+                (text, values[text] == ANSWERS[True]) for text in assumed if text in values))
+            old_shares, new_shares = (_shares(who, fate) for fate in fates)
+            if old_shares != new_shares:
+                yield who, old_shares, new_shares
+
+
+def _has(number: int, numbers: frozenset[int]) -> bool:
+    return number in numbers
+
+
+def _share_diagrams(diagrams: Diagrams, sent: Packets, ends: Sequence[End]) -> dict[Outcome, Node]:
+    """Return for each outcome the share that it has of the connections of each packet."""
+    parts: dict[Outcome, list[Node]] = {}
+    for (_verdict, branch), outcome in zip(ends, _outcomes(sent, ends)):
+        answers = [(text, ANSWERS[answer]) for text, answer in branch.assumptions]
+        box = diagrams.box([*enumerate(branch.variables), *answers], branch.share)
+        parts.setdefault(outcome, []).append(diagrams.multiply(box, branch.within or diagrams.one))
+    return {outcome: diagrams.add(nodes) for outcome, nodes in parts.items()}
+
+
+def _outcomes(sent: Packets, ends: Sequence[End]) -> Iterator[Outcome]:
+    """Yield the outcome of each end.
+
+    Connections from an endpoint to itself are usually masqueraded. They get the same outcome as those from the
+    addresses beside it, with both new sources. Otherwise, each endpoint would be a class of its own.
+    """
+    of_itself: dict[object, set[str]] = {}
+    of_others: dict[object, set[str]] = {}
     for end in ends:
-        if _goes_to_itself(end):
-            to_itself.setdefault(_without_source(end), []).append(end)
-        elif _excludes_receiver(end):
-            others.setdefault(_without_source(end), []).append(end)
-    #: The new source of connections to itself, where all other senders take the same ways.
-    merged = {key: found[0].branch.new_source for key, found in to_itself.items()
-              if len(found) == len(others.get(key, ())) and len({one.branch.new_source for one in found}) == 1}
+        if end.verdict == ACCEPT and (_goes_to_itself(end) or _excludes_receiver(end)):
+            new_sources = of_itself if _goes_to_itself(end) else of_others
+            new_sources.setdefault(_translation(end), set()).add(end.branch.new_source)
     for end in ends:
-        branch, packets, key = end.branch, end.branch.packets, _without_source(end)
-        if key in merged and _goes_to_itself(end):
+        if end.verdict != ACCEPT:
+            # It does not matter where packets would have gone that are dropped.
+            yield Outcome(end.verdict)
             continue
-        who = PacketClass(branch.entered, frozenset(branch.assumptions))
-        new_source_of_itself = branch.new_source
-        if key in merged and _excludes_receiver(end):
-            who = who.restrict(SOURCE, union([packets.source, packets.destination]))
-            new_source_of_itself = merged[key]
-        receiver = (packets.destination, packets.destination_port) if branch.original else ((), ())
-        # It does not matter where packets would have gone that are dropped.
-        yield Way(who, Outcome(ACCEPT, *receiver, branch.new_source, new_source_of_itself) if end.verdict == ACCEPT
-                  else Outcome(end.verdict), branch.share)
+        others, itself = (new_sources.get(_translation(end), set()) for new_sources in (of_others, of_itself))
+        if not (len(others) == len(itself) == 1 and (_goes_to_itself(end) or _excludes_receiver(end))):
+            others = itself = {end.branch.new_source}
+        yield Outcome(ACCEPT, *_receiver(end.branch, sent), min(others), min(itself))
+
+
+def _receiver(branch: Branch, sent: Packets) -> tuple[Ranges, Ranges]:
+    """Return address and port of an outcome. The port is ``ANY`` if packets to several ports keep theirs."""
+    if not branch.original:
+        return (), ()
+    keeps_ports = not branch.original[1] and only(sent.destination_port) is None
+    return branch.packets.destination, ANY if keeps_ports else branch.packets.destination_port
+
+
+def _translation(end: End) -> object:
+    return end.branch.original, end.branch.packets.destination, end.branch.packets.destination_port
 
 
 def _goes_to_itself(end: End) -> bool:
     """Return whether the only sender is the receiver."""
     source, destination = end.branch.packets.source, end.branch.packets.destination
     return end.branch.original is not None and source == destination and only(source) is not None
-
-
-def _without_source(end: End) -> object:
-    """Return what two ends have in common if they differ only in their sources."""
-    branch = end.branch
-    return end.verdict, branch.packets._replace(source=()), branch.original, branch.assumptions, branch.share
 
 
 def _excludes_receiver(end: End) -> bool:
@@ -134,29 +162,15 @@ def _excludes_receiver(end: End) -> bool:
     return address is not None and set(destination) <= set(source) and not contains(source, address)
 
 
-def divide(whole: PacketClass, ways: Iterable[Way]) -> list[PacketClass]:
-    """Return the classes of packets for which each way is either possible or not."""
-    classes = [whole]
-    for who in dict.fromkeys(one.who for one in ways):
-        parts: list[PacketClass] = []
-        for part in classes:
-            common, rest = part.divide(who)
-            parts += [common, *rest] if common is not None else [part]
-        classes = parts
-    return classes
-
-
-def shares(who: PacketClass, ways: Iterable[Way]) -> Shares:
-    """Return what happens to the packets of one class."""
-    found: dict[Outcome, float] = {}
-    for one in ways:
-        if who.divide(one.who)[0] is not None:
-            outcome = one.outcome
-            if not intersect(outcome.address, who.packets.source):
-                # The receiver is not one of the senders.
-                outcome = outcome._replace(new_source_of_itself=outcome.new_source)
-            elif outcome.address == who.packets.source:
-                # There is no other sender.
-                outcome = outcome._replace(new_source=outcome.new_source_of_itself)
-            found[outcome] = found.get(outcome, 0) + one.share
-    return {outcome: round(share, _DIGITS) for outcome, share in found.items()}
+def _shares(who: PacketClass, fate: Iterable[tuple[Outcome, float]]) -> Shares:
+    """Return what happens to the packets of one class, without new sources that none of them gets."""
+    shares: dict[Outcome, float] = {}
+    for outcome, share in fate:
+        if not intersect(outcome.address, who.packets.source):
+            # The receiver is not one of the senders.
+            outcome = outcome._replace(new_source_of_itself=outcome.new_source)
+        elif outcome.address == who.packets.source:
+            # There is no other sender.
+            outcome = outcome._replace(new_source=outcome.new_source_of_itself)
+        shares[outcome] = shares.get(outcome, 0) + share
+    return {outcome: round(share, _DIGITS) for outcome, share in shares.items()}

@@ -5,17 +5,21 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges
+from collections.abc import Iterable
+
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, Ranges
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT
 
 
-def chains_by_receiver(rules: RuleSet, packets: Packets, from_node: bool) -> dict[tuple[Ranges, Ranges], list[str]]:
-    """Return the deciding chains for each new address and port; with two empty sets for other packets."""
-    return {(branch.packets.destination, branch.packets.destination_port) if branch.original else ((), ()):
-            deciding_chains(branch) for _verdict, branch in trace(rules, packets, from_node, record=True)}
+def chains_by_receiver(ends: Iterable[End]) -> dict[tuple[Ranges, Ranges], list[str]]:
+    """Return the deciding chains for each address and port of an ``Outcome``. The ends must have their steps."""
+    chains: dict[tuple[Ranges, Ranges], list[str]] = {}
+    for _verdict, branch in ends:
+        address, port = (branch.packets.destination, branch.packets.destination_port) if branch.original else ((), ())
+        chains[address, port] = chains[address, ANY] = deciding_chains(branch)
+    return chains
 
 
 def deciding_chains(branch: Branch) -> list[str]:

@@ -17,12 +17,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.affect
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classes import (
     PacketClass,
     Shares,
-    divide,
-    shares,
-    ways_of,
+    changed_classes,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import Budget, BudgetError
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
     DESTINATION_PORT,
     PROTOCOL,
@@ -40,7 +40,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 
 #: Each destination takes a few milliseconds.
 MOST_DESTINATIONS = 200
-#: Each assumption doubles the classes of packets, and the time grows with their square.
+#: The budget of a comparison. It grows with each address that compared packets arrive at, because work in proportion to
+#: the number of endpoints is expected.
+MOST_STEPS, _STEPS_PER_RECEIVER = 1_000_000, 500
+#: Each assumption doubles the classes of packets.
 _MOST_ASSUMPTIONS = 8
 _NEW = single(STATES["NEW"])
 
@@ -61,39 +64,61 @@ class TrafficDifference(NamedTuple):
     """What two rule sets treat differently."""
 
     changes: list[TrafficChange]
-    #: False if more destinations are affected than were compared.
-    complete: bool
+    #: Why there may be more changes; empty if all connections were compared.
+    unfinished: str
+
+    @property
+    def complete(self) -> bool:
+        """Whether all connections were compared."""
+        return not self.unfinished
 
 
 def compare_traffic(before: RuleSet, after: RuleSet, limit: int = MOST_DESTINATIONS,
-                    changed_sets: Collection[str] = ()) -> TrafficDifference:
-    """Return all new connections that are treated differently.
+                    changed_sets: Collection[str] = (), summaries: Summaries | None = None) -> TrafficDifference:
+    """Return all new connections that are treated differently, or those that were found within the limits.
 
-    ``limit``: how many destinations are compared at most. ``changed_sets``: names of ipsets that differ. Raises
-    ``NetfilterError`` if a chain leads back to itself, or if there are too many unknown conditions.
+    ``limit``: how many destinations are compared at most. ``changed_sets``: names of ipsets that differ. ``summaries``
+    has the budget.
     """
+    summaries = summaries or Summaries(Budget(MOST_STEPS))
     affected = AffectedDestinations(before, after, limit, changed_sets)
-    return TrafficDifference([change for destination in affected.find()
-                              for change in compare_destination(before, after, destination)], affected.complete)
+    destinations = affected.find()
+    changes: list[TrafficChange] = []
+    unfinished = "" if affected.complete else f"more than {limit} destinations are affected"
+    for destination in destinations:
+        try:
+            changes += compare_destination(before, after, destination, summaries)
+        except BudgetError as error:
+            return TrafficDifference(changes, str(error))
+        except NetfilterError as error:
+            unfinished = str(error)
+    return TrafficDifference(changes, unfinished)
 
 
-def compare_destination(before: RuleSet, after: RuleSet, destination: Destination) -> list[TrafficChange]:
-    """Return the new connections to one destination that are treated differently. Raises ``NetfilterError``."""
+def compare_destination(before: RuleSet, after: RuleSet, destination: Destination,
+                        summaries: Summaries | None = None) -> list[TrafficChange]:
+    """Return the new connections to one destination that are treated differently.
+
+    Raises ``NetfilterError`` if a chain leads back to itself, if there are too many unknown conditions, and if the
+    budget is used up.
+    """
+    summaries = summaries or Summaries(Budget(MOST_STEPS))
     return [change for from_node in (False, True)
-            for change in _merge(_compare(before, after, destination, from_node))]
+            for change in _merge(_compare(before, after, destination, from_node, summaries))]
 
 
-def _compare(before: RuleSet, after: RuleSet, destination: Destination, from_node: bool) -> Iterator[TrafficChange]:
+def _compare(before: RuleSet, after: RuleSet, destination: Destination, from_node: bool,
+             summaries: Summaries) -> Iterator[TrafficChange]:
     for packets in _sent_packets(before, destination, from_node):
-        old, new = (list(ways_of(trace(rules, packets, from_node))) for rules in (before, after))
-        most = max((one.who.assumptions for one in (*old, *new)), key=len, default=frozenset())
+        old, new = (trace(rules, packets, from_node, summaries=summaries) for rules in (before, after))
+        receivers = {end.branch.packets.destination for end in (*old, *new)}
+        summaries.budget.steps += _STEPS_PER_RECEIVER * len(receivers)
+        most = max((end.branch.assumptions for end in (*old, *new)), key=len, default=())
         if len(most) > _MOST_ASSUMPTIONS:
             raise NetfilterError(f"packets meet more than {_MOST_ASSUMPTIONS} conditions that cannot be evaluated, "
                                  f"such as {min(most)[0]}")
-        for who in divide(PacketClass(packets), [*old, *new]):
-            change = TrafficChange(destination.rule, from_node, who, shares(who, old), shares(who, new))
-            if change.before != change.after:
-                yield change
+        for who, old_shares, new_shares in changed_classes(summaries.diagrams, packets, old, new):
+            yield TrafficChange(destination.rule, from_node, who, old_shares, new_shares)
 
 
 def _sent_packets(rules: RuleSet, destination: Destination, from_node: bool) -> Iterator[Packets]:

@@ -10,10 +10,17 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from itertools import chain
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import (
+    AddressName,
+    containing,
+    describe_by_names,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classes import Outcome, PacketClass, Shares
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.deciding_chains import chains_by_receiver
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.difference import (
     MOST_DESTINATIONS,
+    MOST_STEPS,
     TrafficChange,
     compare_traffic,
 )
@@ -26,8 +33,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effect
     effects,
     result_of,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, trace
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe import (
     LOCALHOST,
     THIS_NODE,
@@ -35,8 +43,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe
     describe_protocol,
     describe_sources,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import Budget
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, Ranges, intersect, union
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
+    Ranges,
+    complement,
+    intersect,
+    union,
+)
 
 #: Of longer lists, only the endpoints that change are named.
 _MAX_ENDPOINTS = 4
@@ -53,6 +68,8 @@ class KnownAddresses(NamedTuple):
     virtual: Ranges = ()
     #: The endpoints on this node. Others do not connect to themselves through it.
     local_endpoints: Ranges = ANY
+    #: What users call addresses, the wider ones first.
+    names: Sequence[AddressName] = ()
 
 
 class RulesChange(NamedTuple):
@@ -71,38 +88,73 @@ class _Row(NamedTuple):
     service: str
     protocol: str
     destination: str
+    #: Such as ``floating IP 192.0.2.7``; usually empty.
+    title: str
     effects: tuple[str, ...]
     before: str
     after: str
 
 
-def traffic_of(changes: Iterable[RulesChange], service_of: Callable[[str], str],
-               limit: int = MOST_DESTINATIONS) -> dict[str, Any]:
-    """Return the field.
+class _Comparison:
+    """Compares the rules of one address family. The traces that describe the changes count towards the budget."""
+
+    def __init__(self, rules: RulesChange, limit: int, budget: Budget) -> None:
+        self.rules, self._summaries = rules, Summaries(budget)
+        self.changes, self.unfinished = compare_traffic(rules.before, rules.after, limit, rules.changed_sets,
+                                                        self._summaries)
+
+    def trace(self, rules: RuleSet, change: TrafficChange) -> list[End]:
+        """Return the ends of the changed connections with their steps; none if that exceeds a limit."""
+        try:
+            return trace(rules, change.who.packets, change.from_node, record=True, summaries=self._summaries)
+        except NetfilterError as error:
+            self.unfinished = self.unfinished or str(error)
+            return []
+
+
+def traffic_of(changes: Iterable[RulesChange], service_of: Callable[[str], str], limit: int = MOST_DESTINATIONS,
+               budget: Budget | None = None) -> dict[str, Any]:
+    """Return the field. If the comparison cannot be finished, it has the changes that were found, and the reason.
 
     ``service_of`` returns the service that a rule names; empty if it names none. ``limit``: how many destinations are
     compared in each address family.
     """
-    rows: dict[_Row, tuple[RulesChange, Sequence[TrafficChange]]] = {}
-    complete = True
-    for one in changes:
-        difference = compare_traffic(one.before, one.after, limit, one.changed_sets)
-        complete = complete and difference.complete
-        rows.update((row, (one, found)) for row, found in _rows(one, difference.changes, service_of).items())
+    budget = budget or Budget(MOST_STEPS)
+    try:
+        comparisons = [_Comparison(rules, limit, budget) for rules in changes]
+    except NetfilterError as error:
+        return {"count": 0, "complete": False, "unfinished": str(error), "effects": {}, "changes": []}
+    rows = {row: (comparison, found) for comparison in comparisons
+            for row, found in _rows(comparison, service_of).items()}
     ordered = sorted(rows, key=lambda row: (EFFECTS.index(row.effects[0]), row.service, row.destination))
-    return {"count": len(rows), "complete": complete, "effects": dict(Counter(chain(*(row.effects for row in rows)))),
-            "changes": [_change(row, *rows[row]) for row in ordered[:_MAX_CHANGES]]}
+    described = [_change(row, *rows[row]) for row in ordered[:_MAX_CHANGES]]
+    unfinished = next((comparison.unfinished for comparison in comparisons if comparison.unfinished), "")
+    return {"count": len(rows), "complete": not unfinished, "unfinished": unfinished,
+            "effects": dict(Counter(chain(*(row.effects for row in rows)))), "changes": described}
 
 
-def _rows(one: RulesChange, changes: Iterable[TrafficChange],
-          service_of: Callable[[str], str]) -> dict[_Row, list[TrafficChange]]:
+def unfinished_of(traffic: Mapping[str, Any]) -> str:
+    """Return what to tell users about a field ``traffic`` that is not complete; otherwise an empty text."""
+    if traffic.get("complete", True):
+        return ""
+    return f"not all connections were compared ({traffic.get('unfinished') or 'too many destinations'})"
+
+
+def subject_of(change: Mapping[str, Any]) -> str:
+    """Return what one of the field's ``changes`` is listed under. Results of older releases have no ``subject``."""
+    return str(change.get("subject") or change.get("service") or change.get("destination") or "any")
+
+
+def _rows(comparison: _Comparison, service_of: Callable[[str], str]) -> dict[_Row, list[TrafficChange]]:
     """Return the changes by their texts. Those in one row differ only in the sources of the connections."""
+    one, names = comparison.rules, comparison.rules.addresses.names
     found: dict[_Row, list[TrafficChange]] = {}
-    for change, service in _merge_unnamed(_named(one, changes, service_of)):
+    for change, service in _merge_unnamed(_named(comparison, service_of), names):
         packets, effects_of_change = change.who.packets, effects(change.before, change.after)
-        before, after = _outcomes(one.before, change.before), _outcomes(one.after, change.after)
-        row = _Row(service, describe_protocol(packets.protocol),
-                   describe_endpoint(one.before, packets.destination, packets.destination_port), effects_of_change,
+        destination, title = _destination(one.before, packets, names)
+        before, after = (_outcomes(rules, shares, _label(title, change))
+                         for rules, shares in ((one.before, change.before), (one.after, change.after)))
+        row = _Row(service, describe_protocol(packets.protocol), destination, title, effects_of_change,
                    _text(before, after, effects_of_change), _text(after, before, effects_of_change))
         found.setdefault(row, []).append(change)
     for row in [one for one in found if one.destination.startswith(LOCALHOST)]:
@@ -113,15 +165,34 @@ def _rows(one: RulesChange, changes: Iterable[TrafficChange],
     return found
 
 
-def _named(one: RulesChange, changes: Iterable[TrafficChange],
-           service_of: Callable[[str], str]) -> Iterator[tuple[TrafficChange, str]]:
+def _destination(rules: RuleSet, packets: Packets, names: Sequence[AddressName]) -> tuple[str, str]:
+    """Return the destination of packets, and a title such as ``floating IP 192.0.2.7``; empty if it has none."""
+    name = containing(packets.destination, names)
+    whole = describe_by_names(rules, packets.destination, [name] if name else names)
+    text = whole
+    if not whole or packets.destination_port != ANY:
+        text = describe_endpoint(rules, packets.destination, packets.destination_port)
+    if name is None:
+        return text, ""
+    return text, f"{name.kind} {text}" if whole else f"{text} in the {name.kind} {name.text}"
+
+
+def _label(title: str, change: TrafficChange) -> str:
+    """Return what connections are called that keep their destination; empty for the usual term."""
+    return "forwarded" if title and not any(outcome.address for outcome in (*change.before, *change.after)) else ""
+
+
+def _named(comparison: _Comparison, service_of: Callable[[str], str]) -> Iterator[tuple[TrafficChange, str]]:
     """Yield the changes that somebody can notice, each with the service that it is about."""
-    for change in changes:
+    one = comparison.rules
+    has_services = any(service_of(rule) for rules in (one.after, one.before) for model in rules.models.values()
+                       for texts in model.expanded().values() for rule in texts)
+    for change in comparison.changes:
         change = change._replace(before=_without_remote(change.before, one.addresses.local_endpoints),
                                  after=_without_remote(change.after, one.addresses.local_endpoints))
         if change.before == change.after:
             continue
-        service = service_of(change.rule) or _service_on_path(one, change, service_of)
+        service = service_of(change.rule) or (_service_on_path(comparison, change, service_of) if has_services else "")
         virtual = intersect(change.who.packets.destination, one.addresses.virtual) == change.who.packets.destination
         if service or not virtual or any(outcome.address for outcome in (*change.before, *change.after)):
             yield change, service
@@ -137,50 +208,67 @@ def _without_remote(shares: Shares, local_endpoints: Ranges) -> Shares:
     return found
 
 
-def _service_on_path(one: RulesChange, change: TrafficChange, service_of: Callable[[str], str]) -> str:
+def _service_on_path(comparison: _Comparison, change: TrafficChange, service_of: Callable[[str], str]) -> str:
     """Return the service whose rules the connections match, if it is the same for all of them."""
-    for rules in (one.after, one.before):
+    for rules in (comparison.rules.after, comparison.rules.before):
         found = {next(filter(None, (service_of(step.rule) for step in branch.all_steps() if not step.mismatch)), "")
-                 for _verdict, branch in trace(rules, change.who.packets, change.from_node, record=True)}
+                 for _verdict, branch in comparison.trace(rules, change)}
         if len(found) == 1 and found != {""}:
             return found.pop()
     return ""
 
 
-def _merge_unnamed(changes: Iterable[tuple[TrafficChange, str]]) -> Iterator[tuple[TrafficChange, str]]:
-    """Merge equal changes for destinations that no rule names. Protocols and ports, which other rules use, are dropped.
+def _merge_unnamed(changes: Iterable[tuple[TrafficChange, str]],
+                   names: Sequence[AddressName]) -> Iterator[tuple[TrafficChange, str]]:
+    """Merge equal changes for destinations that no rule names, and for those with a title.
+
+    Protocols and ports, which other rules use, are dropped.
     """
     merged: dict[object, TrafficChange] = {}
     for change, service in changes:
-        if change.rule or service:
+        packets = change.who.packets
+        name = containing(packets.destination, names)
+        if service or (change.rule and not name):
             yield change, service
             continue
-        packets = change.who.packets
-        key = (change.from_node, packets.source, *map(frozenset, (change.before.items(), change.after.items())))
+        key = (name, change.from_node, packets.source,
+               *map(frozenset, (change.before.items(), change.after.items())))
         known = merged[key].who.packets.destination if key in merged else ()
         merged[key] = change._replace(who=PacketClass(Packets(
             source=packets.source, destination=union([known, packets.destination]), state=packets.state)))
     yield from ((change, "") for change in merged.values())
 
 
-def _change(row: _Row, one: RulesChange, changes: Sequence[TrafficChange]) -> dict[str, Any]:
+def _change(row: _Row, comparison: _Comparison, changes: Sequence[TrafficChange]) -> dict[str, Any]:
+    one, first = comparison.rules, changes[0]
     remote = union(change.who.packets.source for change in changes if not change.from_node)
-    source = describe_sources(one.before, remote, any(change.from_node for change in changes), one.addresses.pods)
-    first = changes[0]
-    before, after = (_outcomes(rules, shares, chains_by_receiver(rules, first.who.packets, first.from_node))
+    from_node = any(change.from_node for change in changes)
+    source = describe_sources(one.before, remote, from_node, one.addresses.pods)
+    names = one.addresses.names if remote != complement(one.before.local) else ()
+    senders = describe_by_names(one.before, remote, names)
+    if senders:
+        source = f"{senders}, {THIS_NODE}" if from_node else senders
+    before, after = (_outcomes(rules, shares, _label(row.title, first),
+                               chains_by_receiver(comparison.trace(rules, first)))
                      for rules, shares in ((one.before, first.before), (one.after, first.after)))
     protocol = "" if row.protocol in ("", "tcp") else f"/{row.protocol}"
-    text = f"{row.service} {row.destination}{protocol} from {source}: {row.before} → {row.after}".strip()
-    return {"service": row.service, "protocol": row.protocol, "destination": row.destination, "source": source,
-            "effects": list(row.effects), "before": before, "after": after, "text": text}
+    subject = row.service or row.title or row.destination
+    connections = f"{row.service} {row.title or row.destination}{protocol} from {source}".strip()
+    if senders and not (row.service or row.title):
+        subject = f"{senders} to {row.destination}"
+        connections = f"{senders}{f' and {THIS_NODE}' if from_node else ''} to {row.destination}{protocol}"
+    return {"subject": subject, "service": row.service, "protocol": row.protocol, "destination": row.destination,
+            "source": source, "effects": list(row.effects), "before": before, "after": after,
+            "text": f"{connections}: {row.before} → {row.after}"}
 
 
-def _outcomes(rules: RuleSet, shares: Shares,
+def _outcomes(rules: RuleSet, shares: Shares, label: str,
               chains: Mapping[tuple[Ranges, Ranges], Sequence[str]] | None = None) -> list[dict[str, Any]]:
     """Return what happens to the connections, the most frequent first."""
     found = [{"result": result_of(one),
               "endpoint": describe_endpoint(rules, one.address, one.port) if one.address else "",
               "percent": round(100 * share, 1), "masqueraded": bool(one.new_source),
+              **({"label": label} if label and result_of(one) == UNTRANSLATED else {}),
               **({} if chains is None else {"chains": chains.get((one.address, one.port), ())})}
              for one, share in shares.items()]
     return sorted(found, key=lambda one: (-one["percent"], one["endpoint"]))
@@ -190,7 +278,7 @@ def _text(outcomes: Sequence[Mapping[str, Any]], others: Sequence[Mapping[str, A
     """Return what happens on one side of a change. ``others``: on its other side."""
     percents: dict[str, float] = {}
     for one in outcomes:
-        name = one["endpoint"] or _RESULT_TEXTS.get(one["result"], one["result"])
+        name = one["endpoint"] or one.get("label") or _RESULT_TEXTS.get(one["result"], one["result"])
         percents[name] = percents.get(name, 0) + one["percent"]
     if len(percents) > _MAX_ENDPOINTS:
         known = {one["endpoint"] for one in others}

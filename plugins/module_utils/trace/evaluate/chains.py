@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import (
     MOST_COMPARISONS,
     TraceLimitError,
@@ -29,6 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules im
     SNAT,
     UNKNOWN,
     BaseChain,
+    Rule,
     Verdict,
 )
 
@@ -39,16 +41,20 @@ _MAX_DEPTH = 100
 class Walk:
     """The ways of one trace through chains. Raises ``NetfilterError`` for a loop, and ``TraceLimitError``."""
 
-    def __init__(self, rules: RuleSet, all_steps: bool) -> None:
-        """``all_steps``: also record rules that do not match or have no effect."""
-        self._rules, self._all_steps = rules, all_steps
+    def __init__(self, rules: RuleSet, all_steps: bool, summaries: Summaries | None = None) -> None:
+        """``all_steps``: also record rules that do not match or have no effect.
+
+        With ``summaries``, the work is counted, and the chains of single interfaces record no steps.
+        """
+        self._rules, self._all_steps, self._summaries = rules, all_steps, summaries
         self._comparisons = 0
 
     def run(self, base: BaseChain, branch: Branch) -> list[Verdict]:
         """Return the verdicts about the packets. The policy of the chain applies to those that return."""
         policy = Step(base.name, base.table, base.name, 0, base.policy, effect=base.policy.upper())
-        return [one if one.name != RETURN else Verdict(policy.effect, one.branch.after(policy))
-                for one in self._enter(base, base.name, branch, 0)]
+        verdicts = [one if one.name != RETURN else Verdict(policy.effect, one.branch.after(policy))
+                    for one in self._enter(base, base.name, branch, 0)]
+        return self._summaries.joined(verdicts) if self._summaries and len(verdicts) > 2 else verdicts
 
     def _enter(self, base: BaseChain, chain: str, branch: Branch, depth: int) -> list[Verdict]:
         """Return the verdicts of a chain, ``RETURN`` for packets that reach its end."""
@@ -72,7 +78,9 @@ class Walk:
                 if not (self._all_steps or rule.changes_packets):
                     continue
                 self._comparisons += len(active)
-                if self._comparisons > MOST_COMPARISONS:
+                if self._summaries:
+                    self._summaries.budget.spend(len(active))
+                elif self._comparisons > MOST_COMPARISONS:
                     raise TraceLimitError(f"{MOST_COMPARISONS} comparisons with rules")
                 waiting: list[Branch] = []
                 for branch in active:
@@ -82,20 +90,23 @@ class Walk:
                         if branch.steps is not None and (self._all_steps or verdict.name != NO_MATCH):
                             verdict = _recorded(verdict, branch, Step(base.name, base.table, chain, next_position,
                                                                       texts[position]))
-                        waiting += self._send(base, verdict, depth, verdicts)
+                        waiting += self._send(base, rule, verdict, depth, verdicts)
                     check_branches(len(waiting))
                 active = merged(waiting) if len(waiting) > len(active) else waiting
             if not active:
                 break
         return verdicts + [Verdict(RETURN, branch) for branch in active]
 
-    def _send(self, base: BaseChain, verdict: Verdict, depth: int, verdicts: list[Verdict]) -> list[Branch]:
+    def _send(self, base: BaseChain, rule: Rule, verdict: Verdict, depth: int, verdicts: list[Verdict]) -> list[Branch]:
         """Return the packets that continue with the next rule, and add the verdicts about all others."""
         if verdict.name in (CONTINUE, NO_MATCH):
             return [verdict.branch]
         found = [verdict]
         if verdict.name in (JUMP, GOTO):
-            found = self._enter(base, verdict.detail, verdict.branch, depth + 1)
+            summarized = None
+            if self._summaries and rule.names_interface:
+                summarized = self._summaries.verdicts(self._rules.models[base.table], verdict.detail, verdict.branch)
+            found = self._enter(base, verdict.detail, verdict.branch, depth + 1) if summarized is None else summarized
         returning = RETURN if verdict.name == JUMP else None
         verdicts += [one for one in found if one.name != returning]
         return [one.branch for one in found if one.name == returning]

@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.balan
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.chains import Walk
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import route_output
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import (
     divide_for_nat,
     repeat_translation,
@@ -45,9 +46,9 @@ _FIRST_HOOKS = ("PREROUTING", "OUTPUT")
 class Hooks:
     """The hooks of a node, for one trace."""
 
-    def __init__(self, rules: RuleSet, all_steps: bool) -> None:
+    def __init__(self, rules: RuleSet, all_steps: bool, summaries: Summaries | None = None) -> None:
         self._rules, self._all_steps = rules, all_steps
-        self._walk = Walk(rules, all_steps)
+        self._walk = Walk(rules, all_steps, summaries)
         self._stages = lru_cache(maxsize=None)(self._find_stages)
 
     def run(self, hook: str, branch: Branch, translate: bool = True, after_ipvs: bool | None = None) -> list[Verdict]:

@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwa
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.hooks import Hooks
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
     DESTINATION,
     IN_INTERFACE,
@@ -65,17 +66,20 @@ class End(NamedTuple):
         return self.branch.packets.out_interface == NO_INTERFACE
 
 
-def trace(rules: RuleSet, packets: Packets, from_node: bool = False, record: bool = False) -> list[End]:
+def trace(rules: RuleSet, packets: Packets, from_node: bool = False, record: bool = False,
+          summaries: Summaries | None = None) -> list[End]:
     """Return where packets arrive, and all different ways there. The shares of equal packets sum up to 1.
 
     Arguments:
         from_node: a process on this node sends the packets; otherwise they arrive from the network or from a pod
         record: whether to record each rule on the way
+        summaries: those of a comparison. An end then has only the packets that ``Branch.within`` selects
 
     Raises ``NetfilterError`` if a chain leads back to itself, and ``TraceLimitError``.
     """
-    ends = NodePath(rules, record).follow(Branch(packets, steps=() if record else None), from_node)
-    return [End(verdict, as_sent(branch, packets)) for verdict, branch in ends]
+    ends = NodePath(rules, record, summaries).follow(Branch(packets, steps=() if record else None), from_node)
+    ends = [End(verdict, as_sent(branch, packets)) for verdict, branch in ends]
+    return [end for end in ends if not (summaries and summaries.is_empty(end.branch))]
 
 
 def as_sent(branch: Branch, sent: Packets) -> Branch:
@@ -94,8 +98,8 @@ def as_sent(branch: Branch, sent: Packets) -> Branch:
 class NodePath:
     """The way of packets through one node."""
 
-    def __init__(self, rules: RuleSet, all_steps: bool) -> None:
-        self._rules, self._hooks = rules, Hooks(rules, all_steps)
+    def __init__(self, rules: RuleSet, all_steps: bool, summaries: Summaries | None = None) -> None:
+        self._rules, self._hooks = rules, Hooks(rules, all_steps, summaries)
         self._out_interface = ANY
         self._ends: list[End] = []
 
@@ -154,7 +158,9 @@ class NodePath:
         for routed in self._accepted(route_output(self._rules, branch)):
             local, remote = self._divide(routed, self._rules.local)
             for sent in self._pass_ipvs([*_through_loopback(local), *remote], "OUTPUT"):
-                local, remote = self._divide(sent, self._rules.local)
+                seen = sent.packets.out_interface
+                seen = self._out_interface if sent.route or seen == LOOPBACK_INTERFACE else seen
+                local, remote = self._divide(sent._replace(output_interface=seen), self._rules.local)
                 received = [one.restrict(IN_INTERFACE, LOOPBACK_INTERFACE).restrict(OUT_INTERFACE, NO_INTERFACE)
                             for one in self._pass(_through_loopback(local), "POSTROUTING", "EGRESS")]
                 # Connections are translated only once.

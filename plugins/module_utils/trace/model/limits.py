@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Bounds the work of a trace, which could otherwise double with each rule."""
+"""Bounds the work of a trace, which could otherwise double with each rule, and that of a comparison."""
 
 from __future__ import annotations
 
@@ -20,6 +20,26 @@ class TraceLimitError(NetfilterError):
     def __init__(self, limit: str) -> None:
         super().__init__(f"the trace needs more than {limit}. Name the source, the ports and the interfaces, or look "
                          "for many rules with random choices")
+
+
+class BudgetError(NetfilterError):
+    """A comparison has used up its budget."""
+
+
+class Budget:
+    """Counts the work of a comparison, so that the same input gives the same result on each machine.
+
+    A step is one comparison of packets with a rule, or about as much work on a decision diagram.
+    """
+
+    def __init__(self, steps: int) -> None:
+        self.steps, self.used = steps, 0
+
+    def spend(self, steps: int) -> None:
+        """Count work. Raises ``BudgetError`` if it exceeds the budget."""
+        self.used += steps
+        if self.used > self.steps:
+            raise BudgetError(f"the budget of {self.steps} steps is used up")
 
 
 def check_branches(count: int) -> None:

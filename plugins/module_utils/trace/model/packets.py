@@ -117,6 +117,10 @@ class Branch(NamedTuple):
     is_bridged: bool = False
     #: True if IPVS has translated the destination. The connection does not get the state DNAT from that.
     by_ipvs: bool = False
+    #: The outgoing interface that the chains of OUTPUT saw. Later chains may see another one. Empty until then.
+    output_interface: Ranges = ()
+    #: A decision diagram that selects some of the packets, as they were sent. None for all. See ``summaries.py``.
+    within: Any = None
 
     @property
     def is_tracked(self) -> bool:
@@ -183,6 +187,17 @@ class Branch(NamedTuple):
     def entered(self) -> Packets:
         """The packets as they were before translation."""
         return self._with(DESTINATION, DESTINATION_PORT, self.original)
+
+    @property
+    def variables(self) -> Packets:
+        """The fields that ``within`` refers to, at the end of a trace.
+
+        Packets of this node have no incoming interface. That field then stands for their second outgoing one.
+        """
+        packets = self.entered
+        if not self.output_interface:
+            return packets
+        return packets._replace(in_interface=packets.out_interface, out_interface=self.output_interface)
 
     def with_original_source(self) -> Branch:
         """Return the packets with the source that they had before translation."""

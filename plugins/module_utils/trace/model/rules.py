@@ -56,6 +56,10 @@ class Rule(NamedTuple):
     statements: tuple[Statement, ...]
     #: False for a rule that only logs or counts packets.
     changes_packets: bool = True
+    #: True if the rule depends only on the fields and the mark of a packet, and changes at most the mark.
+    is_stateless: bool = False
+    #: True if it has a condition on an interface.
+    names_interface: bool = False
 
     def run(self, branch: Branch) -> list[Verdict]:
         """Return the verdicts about the packets."""

@@ -31,6 +31,12 @@ class Question(str):
         return question
 
 
+class Lookup(str):
+    """An assumption that packets are in any of some sets, which ``Packets`` cannot express."""
+
+    sets: Sequence[Mapping[int, Ranges]] = ()
+
+
 def always(branch: Branch) -> Parts:
     """Match all packets."""
     return branch, None
@@ -68,7 +74,9 @@ def in_field(position: int, values: Ranges) -> Split:
 
 def in_any(text: str, sets: Sequence[Mapping[int, Ranges]]) -> Split:
     """Match packets that are in any of the sets. If that gives more than two branches, ``text`` is assumed."""
-    assumed = assume(text)
+    lookup = Lookup(text)
+    lookup.sets = sets
+    assumed = assume(lookup)
     return lambda branch: branch.split_any(sets) or assumed(branch)
 
 

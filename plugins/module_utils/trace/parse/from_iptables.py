@@ -12,7 +12,7 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import Meaning, meanings
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import Match, Meaning, meanings
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
@@ -31,6 +31,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables_conditions import conditions_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables_targets import (
     WITHOUT_EFFECT,
+    changes_only_mark,
     statement_of,
 )
 
@@ -39,6 +40,8 @@ _HOOKS = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
 _PRIORITIES = {"raw": -300, "mangle": -150, "filter": 0, "security": 150}
 #: Chains with more rules are searched by destination.
 _LONG_CHAIN = 32
+_STATELESS_MATCHES = frozenset({"comment", "tcp", "udp", "sctp", "multiport", "icmp", "icmp6", "iprange", "mark", "set",
+                                "limit", "connlimit"})
 _MAPPED = re.compile(r"(?<!\S)(! |)-([sd]) (?=::ffff:\d+\.)")
 _single_destination = re.compile(r"-d ([0-9a-f.:]+)/(?:32|128) ").match
 
@@ -58,6 +61,14 @@ def _keeping_mapped(rule: str) -> str:
     """Write IPv4-mapped networks as ranges. ``meanings`` takes them for IPv4, and ``::ffff:0.0.0.0/96`` for all."""
     return _MAPPED.sub(lambda found: f"-m iprange {found[1]}--{'src' if found[2] == 's' else 'dst'}-range ",
                        rule) if "::ffff:" in rule else rule
+
+
+def _is_stateless(match: Match) -> bool:
+    """Return whether a match depends only on the fields and the mark of a packet, or is always assumed."""
+    if match.name in ("conntrack", "state"):
+        return all(name in ("--ctstate", "--state") and "NAT" not in "".join(values)
+                   for name, _negated, values in match.options)
+    return match.name in _STATELESS_MATCHES
 
 
 def _priority(table: str, hook: str, host: Host) -> int:
@@ -98,7 +109,9 @@ class IptablesTable:
         if rule.target is None or rule.target.name in WITHOUT_EFFECT:
             # The match "recent" remembers the sender.
             return Rule(conditions, (), any(match.name == "recent" for match in rule.matches))
-        return Rule(conditions, (statement_of(rule.target, self._host),))
+        is_stateless = all(map(_is_stateless, rule.matches)) and changes_only_mark(rule.target)
+        return Rule(conditions, (statement_of(rule.target, self._host),), is_stateless=is_stateless,
+                    names_interface=any(option[0] in ("-i", "-o") for option in rule.head))
 
     def candidates(self, chain: str, branch: Branch) -> Iterable[int]:
         """Return the positions of all rules but those for single addresses that the packets are not sent to."""

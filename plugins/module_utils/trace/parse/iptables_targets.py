@@ -57,6 +57,11 @@ def statement_of(target: Match, host: Host) -> Statement:
         return ending_with(UNKNOWN)
 
 
+def changes_only_mark(target: Match) -> bool:
+    """Return whether a target is a verdict, a jump, or a change of the packet's mark."""
+    return target.name == "MARK" or target.name not in _TARGETS
+
+
 def _new_mark(options: _Options) -> Callable[[int], int]:
     value, _slash, mask = options["--set-xmark"].partition("/")
     bits, kept = int(value, 0), ALL_BITS ^ (int(mask, 0) if mask else ALL_BITS)

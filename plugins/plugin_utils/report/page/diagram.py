@@ -5,12 +5,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import SERVICE_PREFIXES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.services import Frontend, outcome_name
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.services import (
+    Frontend,
+    is_failure,
+    outcome_name,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.text import (
     format_percent,
     shorten,
@@ -39,6 +43,8 @@ class Step(NamedTuple):
     kind: str
     name: str
     note: str = ""
+    #: Whether connections that take this step fail.
+    fails: bool = False
 
 
 class Box(NamedTuple):
@@ -47,7 +53,7 @@ class Box(NamedTuple):
     x: int
     y: int
     width: int
-    #: ``kept``, ``added``, ``added harmful`` or ``removed``.
+    #: ``kept``, ``added`` or ``removed``; followed by ``harmful`` if all connections that pass it fail.
     state: str
     kind: str
     name: str
@@ -80,7 +86,7 @@ _Path = tuple[Step, ...]
 
 def draw_diagram(frontends: Sequence[Frontend], view: View) -> Diagram:
     """Return the diagram for the changes of one service."""
-    before, after = ([path for frontend in frontends for path in _paths(frontend, getattr(frontend, side))]
+    before, after = ([path for frontend in frontends for path in _paths(frontend, getattr(frontend, side), view)]
                      for side in ("before", "after"))
     merged = _merge_many(before, after)
     before, after = ([tuple(merged.get(step, step) for step in path) for path in paths] for paths in (before, after))
@@ -95,17 +101,22 @@ def draw_diagram(frontends: Sequence[Frontend], view: View) -> Diagram:
     return diagram
 
 
-def _paths(frontend: Frontend, outcomes: Iterable[Outcome]) -> Iterator[_Path]:
+def _paths(frontend: Frontend, outcomes: Iterable[Outcome], view: View) -> Iterator[_Path]:
     start = _frontend_step(frontend)
     # Show where sources are replaced only if this changes.
     masquerading_changes = len({frozenset(outcome.masqueraded for outcome in side)
                                 for side in (frontend.before, frontend.after)}) > 1
+    masquerading_ends = "unmasqueraded" in view.harmful and all(outcome.masqueraded for outcome in frontend.before)
     for outcome in outcomes:
         first = next((at for at, chain in enumerate(outcome.chains) if chain.startswith(SERVICE_PREFIXES)),
                      len(outcome.chains))
         chains = [Step(CHAIN, chain) for chain in outcome.chains[first:-1]]
-        masquerade = [Step(CHAIN, "source masqueraded")] if masquerading_changes and outcome.masqueraded else []
-        yield (start, *chains, *masquerade, _result_step(frontend, outcome))
+        result = _result_step(frontend, outcome)
+        if masquerading_changes and outcome.masqueraded:
+            chains.append(Step(CHAIN, "source masqueraded"))
+        elif masquerading_changes and masquerading_ends and not result.fails:
+            chains.append(Step(CHAIN, "source kept", fails=True))
+        yield (start, *chains, result)
 
 
 def _frontend_step(frontend: Frontend) -> Step:
@@ -113,24 +124,27 @@ def _frontend_step(frontend: Frontend) -> Step:
 
 
 def _result_step(frontend: Frontend, outcome: Outcome) -> Step:
-    return Step(RESULT, outcome_name(outcome, frontend.destination))
+    return Step(RESULT, outcome_name(outcome, frontend.destination), fails=is_failure(outcome, frontend))
 
 
-def _state(item: Step | tuple[Step, Step], before: Collection[object], after: Collection[object], view: View) -> str:
-    """Return the state of a step, or of the line between two steps."""
-    if item in before:
-        return KEPT if item in after else REMOVED
-    target = item if isinstance(item, Step) else item[1]
-    return f"{ADDED} {HARMFUL}" if target.name in view.harmful else ADDED
+def _states(before: Sequence[_Path], after: Sequence[_Path]) -> dict[object, str]:
+    """Return the state of each step, and of each pair of steps with a line between them."""
+    def parts(paths: Iterable[_Path]) -> set[object]:
+        return {part for path in paths for part in (*path, *pairwise(path))}
+
+    old, new = parts(before), parts(after)
+    working = parts(path for path in (*before, *after) if not any(step.fails for step in path))
+    states = {part: (KEPT if part in old else ADDED) if part in new else REMOVED for part in old | new}
+    return {part: state if part in working else f"{state} {HARMFUL}" for part, state in states.items()}
 
 
 def _merge_many(before: Sequence[_Path], after: Sequence[_Path]) -> dict[Step, Step]:
-    """Return which boxes one box replaces if there are too many. It replaces first those that do not change."""
+    """Return which boxes one box replaces if there are too many. Failures and changes are replaced last."""
     merged: dict[Step, Step] = {}
     for kind, position in ((FRONTEND, 0), (RESULT, -1)):
         old, new = (dict.fromkeys(path[position] for path in paths) for paths in (before, after))
         both = old.keys() & new.keys()
-        steps = sorted({**old, **new}, key=lambda step: step in both)
+        steps = sorted({**old, **new}, key=lambda step: (not step.fails, step in both))
         if len(steps) > _MAX_BOXES:
             others = steps[_MAX_BOXES - 1:]
             merged.update(dict.fromkeys(others, Step(kind, f"{len(others)} more")))
@@ -180,10 +194,10 @@ def _notes(frontends: Iterable[Frontend], merged: Mapping[Step, Step], view: Vie
 
 def _place(before: Sequence[_Path], after: Sequence[_Path], notes: Mapping[Step, str], view: View,
            layout: tuple[int, int]) -> Diagram:
-    old, new = (dict.fromkeys(pair for path in paths for pair in pairwise(path)) for paths in (before, after))
-    pairs = {**old, **new}
-    boxes = _boxes(_rows([*before, *after], pairs), before, after, notes, view, layout)
-    lines = [Line(_state((left, right), old, new, view), boxes[left].x + boxes[left].width, _middle(boxes[left]),
+    pairs = dict.fromkeys(pair for path in (*before, *after) for pair in pairwise(path))
+    states = _states(before, after)
+    boxes = _boxes(_rows([*before, *after], pairs), states, notes, view, layout)
+    lines = [Line(states[left, right], boxes[left].x + boxes[left].width, _middle(boxes[left]),
                   boxes[right].x, _middle(boxes[right])) for left, right in pairs]
     lines += [Line(box.state, box.x, _middle(box), box.x + box.width, _middle(box))
               for box in boxes.values() if box.kind == PASSED]
@@ -193,17 +207,15 @@ def _place(before: Sequence[_Path], after: Sequence[_Path], notes: Mapping[Step,
                    lines=sorted(lines, key=lambda line: line.state != KEPT))
 
 
-def _boxes(columns: Iterable[Mapping[Step, float]], before: Sequence[_Path], after: Sequence[_Path],
-           notes: Mapping[Step, str], view: View, layout: tuple[int, int]) -> dict[Step, Box]:
+def _boxes(columns: Iterable[Mapping[Step, float]], states: Mapping[object, str], notes: Mapping[Step, str],
+           view: View, layout: tuple[int, int]) -> dict[Step, Box]:
     gap, length = layout
-    old, new = ({step for path in paths for step in path} for paths in (before, after))
+    state_names = {KEPT: "", ADDED: view.added, REMOVED: view.removed}
     boxes: dict[Step, Box] = {}
     # The frame of a box is two pixels wide.
     left = 1
     for column in columns:
-        states = {step: _state(step, old, new, view) for step in column}
-        texts = {step: _texts(step, notes.get(step) or {KEPT: "", REMOVED: view.removed}.get(state, view.added), length)
-                 for step, state in states.items()}
+        texts = {step: _texts(step, notes.get(step) or state_names[states[step].split()[0]], length) for step in column}
         width = max(round(max(map(len, pair)) * _CHARACTER) for pair in texts.values()) + _PADDING
         for step, row in column.items():
             boxes[step] = Box(left, round(row * _ROW) + 1, width, states[step], step.kind, step.name, *texts[step])

@@ -17,7 +17,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import Page
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.diagram import draw_diagram
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.rules import ChangedChain, changed_chains
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.services import outcome_name, service_changes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.services import (
+    is_failure,
+    outcome_name,
+    service_changes,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.text import format_percent, show_invisible
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import describe_effects
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
@@ -41,10 +45,15 @@ def render_page(page: Page) -> str:
     """Return the page as HTML."""
     changed = [group for group in page.groups if group.changed]
     services = service_changes(changed, page.view)
+    unfinished: dict[str, list[str]] = {}
+    for group in changed:
+        traffic = group.traffic(page.view)
+        if traffic and traffic.unfinished:
+            unfinished.setdefault(traffic.unfinished, []).extend(group.hosts)
     return render_template(
         "page.html.j2", page=page,
         services=services[:_MAX_SERVICES], more_services=len(services[_MAX_SERVICES:]), max_diagrams=_MAX_DIAGRAMS,
-        changed=list(zip(changed, _modules(changed))),
+        unfinished=unfinished, changed=list(zip(changed, _modules(changed))),
         unchanged=[host for group in page.groups if not group.changed for host in group.hosts])
 
 
@@ -53,7 +62,8 @@ def render_template(template: str, **values: Any) -> str:
     environment = Environment(loader=FileSystemLoader(_FOLDER), autoescape=True, undefined=StrictUndefined,
                               trim_blocks=True, lstrip_blocks=True, finalize=show_invisible)
     environment.filters.update(hosts=compact_hosts, percent=format_percent)
-    environment.globals.update(draw_diagram=draw_diagram, outcome_name=outcome_name, describe_effects=describe_effects)
+    environment.globals.update(draw_diagram=draw_diagram, outcome_name=outcome_name, describe_effects=describe_effects,
+                               is_failure=is_failure)
     style, script = ((_FOLDER / name).read_text(encoding="utf-8") for name in ("page.css", "page.js"))
     return environment.get_template(template).render(
         style=style, script=script, style_hash=_hash(style), script_hash=_hash(script), **values)

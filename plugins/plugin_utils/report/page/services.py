@@ -25,7 +25,7 @@ class Frontend(NamedTuple):
 class ServiceChange(NamedTuple):
     """What changes for the connections to one service on some hosts."""
 
-    #: The service port, or the destination if the rules name no service.
+    #: The subject of the changes, usually a service port.
     name: str
     hosts: Sequence[str]
     #: The positions of their groups.
@@ -45,7 +45,7 @@ def service_changes(groups: Iterable[Group], view: View) -> list[ServiceChange]:
         traffic = group.traffic(view)
         by_service: dict[str, list[Change]] = {}
         for change in traffic.changes if traffic else ():
-            by_service.setdefault(change.service or change.destination, []).append(change)
+            by_service.setdefault(change.subject, []).append(change)
         for service, changes in by_service.items():
             found.setdefault((service, tuple(changes)), []).append(position)
     services = []
@@ -72,8 +72,15 @@ def _frontends(changes: Iterable[Change]) -> list[Frontend]:
     return [key._replace(sources=tuple(dict.fromkeys(found))) for key, found in sources.items()]
 
 
+def is_failure(outcome: Outcome, frontend: Frontend) -> bool:
+    """Return whether connections do not arrive: they are refused, or no longer or not yet sent to an endpoint."""
+    if outcome.result == "untranslated":
+        return any(other.endpoint for other in (*frontend.before, *frontend.after))
+    return outcome.result in ("dropped", "rejected")
+
+
 def outcome_name(outcome: Outcome, destination: str) -> str:
     """Return where connections end: an endpoint, or what happens to them instead."""
     if outcome.result == "untranslated" or outcome.endpoint == destination:
-        return "not translated"
+        return outcome.label or "not translated"
     return f"{outcome.pod} {outcome.endpoint}".lstrip() if outcome.result == "delivered" else outcome.result

@@ -1,0 +1,70 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds what Calico's users call the addresses in its rules, to describe the effects of a change."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Callable, Iterable, Sequence
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import AddressName
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, complement, union
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+
+_destinations = re.compile(r"^-d ([0-9a-f.:/]+) ").findall
+_hairpins = re.compile(r"^-s ([0-9a-f.:]+)/(?:32|128) .* --to-source (\S+)").findall
+
+
+def address_names(before: RuleSet, after: RuleSet, pools: Sequence[Pool] = ()) -> list[AddressName]:
+    """Return the outside, pools, nodes, blocked ranges and floating IPs of both rule sets. Wider ones come first.
+
+    A pool that is not among ``pools``, or has no name, is called by its CIDR.
+    """
+    both = (before, after)
+    pool_names = {network_ranges(pool.network.text): pool.name for pool in pools if "[" not in pool.name}
+    cidrs = _members(both, (names.NETWORK_POOLS, names.ALL_POOLS, names.MASQ_POOLS))
+    pods = [AddressName(addresses, f"pods of the pool {pool_names.get(addresses, cidr)}")
+            for addresses, cidr in cidrs.items()]
+    externals = dict(_in_chain(both, "nat", names.FIP_SNAT, _hairpins))
+    others = [AddressName(union(_members(both, (names.ALL_HOSTS,))), "the nodes"),
+              *_of_chain(both, "filter", names.CIDR_BLOCK, "blocked range"),
+              *_of_chain(both, "nat", names.FIP_DNAT, "floating IP"),
+              *(AddressName(addresses, pod, f"floating IP {externals[pod]}, pod")
+                for addresses, pod in _networks(externals).items())]
+    outside = AddressName(complement(union(cidrs)), "the outside", optional=union(name.addresses for name in others))
+    return [outside, *pods, *others] if pods else others
+
+
+def _members(rule_sets: Iterable[RuleSet], set_ids: Sequence[str]) -> dict[Ranges, str]:
+    sets = [rules.find_set(names.set_name(rules.family, set_id)) for rules in rule_sets for set_id in set_ids]
+    return _networks(member for ipset in sets if ipset for member in ipset.members)
+
+
+def _in_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, find: Callable[[str], list[Any]]) -> list[Any]:
+    """Return what a pattern finds in the rules of a chain, in both backends."""
+    return [match for rules in rule_sets for name, content in rules.iptables.items() if name.partition(" ")[0] == table
+            for rule in content.chains.get(chain, ()) for match in find(rule)]
+
+
+def _of_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, kind: str) -> list[AddressName]:
+    """Return a name for the destination of each rule in a chain."""
+    texts = _in_chain(rule_sets, table, chain, _destinations)
+    return [AddressName(addresses, text.partition("/")[0] if addresses[1] - addresses[0] == 1 else text, kind)
+            for addresses, text in _networks(texts).items()]
+
+
+def _networks(texts: Iterable[str]) -> dict[Ranges, str]:
+    """Return the texts that are networks by their addresses, in ascending order and the wider one first."""
+    by_addresses = {}
+    for text in sorted(texts):
+        try:
+            by_addresses[network_ranges(text)] = text
+        except ValueError:
+            # Another program has made a set of another type with this name.
+            continue
+    return dict(sorted(by_addresses.items(), key=lambda item: (item[0][0], -item[0][1])))

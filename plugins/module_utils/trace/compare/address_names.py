@@ -1,0 +1,63 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Describes sets of addresses by the names that users know, such as that of an IP pool."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe import describe_addresses
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    Ranges,
+    intersect,
+    intervals,
+    single,
+    subtract,
+    union,
+)
+
+
+class AddressName(NamedTuple):
+    """Addresses that users know as one thing."""
+
+    addresses: Ranges
+    #: As a source or destination, such as ``pods of the pool default`` or ``10.96.0.0/12``.
+    text: str
+    #: What the addresses are, such as ``blocked range``, if changes are listed under their name.
+    kind: str = ""
+    #: Addresses that are not mentioned as exceptions, because they have names of their own.
+    optional: Ranges = ()
+
+
+def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[AddressName]) -> str:
+    """Return a text such as ``the outside except 192.168.0.0/16``; empty if they are not most of any name's.
+
+    Of overlapping names, the first one counts. The addresses of this node and single ones with rules of their own,
+    such as cluster IPs, are not mentioned as exceptions.
+    """
+    parts = []
+    for name in names:
+        inside = intersect(addresses, name.addresses)
+        if not inside:
+            continue
+        missing = subtract(name.addresses, union([inside, name.optional, rules.received]))
+        missing = subtract(missing, union(map(single, rules.named_addresses(missing))))
+        if _size(rules, missing) < _size(rules, inside):
+            exceptions = f" except {describe_addresses(rules, missing)}" if _size(rules, missing) else ""
+            parts.append(name.text + exceptions)
+            addresses = subtract(addresses, name.addresses)
+    rest = [describe_addresses(rules, addresses)] if parts and _size(rules, addresses) else []
+    return ", ".join([*parts, *rest])
+
+
+def _size(rules: RuleSet, addresses: Ranges) -> int:
+    return sum(end - first for first, end in intervals(intersect(addresses, (0, 1 << BITS[rules.family]))))
+
+
+def containing(addresses: Ranges, names: Sequence[AddressName]) -> AddressName | None:
+    """Return the last name of a kind that has all the addresses."""
+    return next((name for name in reversed(names) if name.kind and not subtract(addresses, name.addresses)), None)
