@@ -92,3 +92,11 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
         assert failure in output
         assert len(re.findall("(?m)^FAILED on", output)) == 1
         assert not production.was_contacted()
+
+
+def test_a_shipped_scenario_finds_its_hosts_in_the_installed_collection(shell):
+    shell(blocks("sh")[0].splitlines()[0])
+    output = shell('cd "$ANSIBLE_COLLECTIONS_PATH/ansible_collections/metal/nodenet"\n'
+                   "molecule verify -s service_loop_block --no-command-borders", succeeds=False)
+    # The containers were not created.
+    assert re.search(r"no\s+container\s+with\s+name.*?service_loop_block-client", output, re.DOTALL)
