@@ -64,13 +64,14 @@ def test_removal_covers_both_backends(nft_node: Node) -> None:
     assert "KUBE-" not in nft_node.save("ipv4") + nft_node.exec("iptables-legacy-save")
 
 
-def test_a_table_with_unreadable_rules_is_an_error(nft_node: Node) -> None:
+@pytest.mark.parametrize("restore", ["exit 0", "echo 'no can do' >&2; exit 1"])
+def test_a_table_that_cannot_be_read_is_an_error(nft_node: Node, shims: Shims, restore: str) -> None:
     nft_node.exec("nft", "add table ip nat; add chain ip nat PREROUTING { type nat hook prerouting priority -100; }; "
                          "add rule ip nat PREROUTING numgen random mod 2 0 drop")
-    result = nft_node.module(check=True, **CLUSTER)
+    shims.add("iptables-restore", restore)
+    result = nft_node.module(check=True, **CLUSTER, environment=shims.environment)
     assert result["failed"]
-    assert "nat" in result["msg"]
-    assert "cannot show" in result["msg"]
+    assert "listed 0 of 1 chains of table nat" in result["msg"] or "no can do" in result["msg"]
 
 
 def test_a_failed_read_is_an_error(nft_node: Node, shims: Shims) -> None:

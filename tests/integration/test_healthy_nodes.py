@@ -55,6 +55,23 @@ def without_host_endpoint(wired):
     return wired.objects()
 
 
+@pytest.mark.slow
+def test_vpn_with_rules_that_only_nft_can_show(tmp_path):
+    with wired_node("nft", ROUTED) as wired:
+        items = wired.objects()
+        wired.write_proxy_rules(tmp_path, items)
+        wired.node.exec("nft", "-f", "-", text="""
+            add chain ip filter vpn
+            add rule ip filter vpn oifname "vpn0" ct state != established,related counter drop
+            add rule ip filter FORWARD counter jump vpn
+            add chain ip nat vpn
+            add rule ip nat vpn meta mark & 0x00ff0000 == 0x00040000 counter masquerade
+            add rule ip nat POSTROUTING counter jump vpn""")
+        assert_services_work(wired)
+        assert [text.partition(" has rules that only nft can show")[0] for text in alarms(wired, items)] == [
+            f"warning warning: ipv4: table `{table}'" for table in ("nat", "filter")]
+
+
 @pytest.mark.sampled(every=5)
 @pytest.mark.parametrize("proxy", PROXIES)
 @pytest.mark.parametrize("network", ["flannel", "routed"])

@@ -35,7 +35,8 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) 
     network, native = node.network(), node.native_tables(family)
     if not network and not native:
         node.tools(family)
-    tables: dict[str, Table | NftTable] = dict(read_node_rules(node, family).tables)
+    listed = [name for kind, name in native if kind == NFT_FAMILIES[family]]
+    tables: dict[str, Table | NftTable] = dict(read_node_rules(node, family, native_tables=listed).tables)
     notes = []
     for kind, name in native:
         try:

@@ -57,6 +57,14 @@ class Configuration(NamedTuple):
         """Return the parameters with which the node agent runs the module."""
         return {**_SINGLE_RUN, **(self.params or {}), "state": "present"}
 
+    def backends(self) -> dict[str, str]:
+        """Return the iptables backend that has the rules of each family; none in nftables mode."""
+        try:
+            return {family: str(backend) for family, backend, *_marker in (self.markers or {})["rules"]}
+        except (KeyError, TypeError, ValueError):
+            # The check of the markers reports the damage.
+            return {}
+
     def to_json(self) -> dict[str, Any]:
         """Return the content of the configuration's file."""
         if self.params is None:

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
     AUTO,
     CurrentRules,
     IptablesTools,
+    other_backend_warnings,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
@@ -31,13 +32,15 @@ class RunContext:
     """One run of one module. Methods raise ``NetfilterError`` if the node cannot be read."""
 
     def __init__(self, options: RunOptions, tables: Sequence[str], node: NodeState | None = None,
-                 allow_both: bool = False) -> None:
+                 allow_both: bool = False, applied_backends: Mapping[str, str] | None = None) -> None:
         """``tables``: the iptables tables of the module. ``node``: by default, the state that the options name.
 
         ``allow_both``: the backend that the options do not name may have chains of Kubernetes or Calico, too.
+        ``applied_backends``: for the node agent, the backend of each family in the last-applied configuration. Nobody
+        is there to resolve a conflict, so it keeps writing to that backend, whatever the other one has.
         """
         self.allow_both = allow_both or options.state != "present"
-        self.options, self.tables = options, tables
+        self.options, self.tables, self.applied_backends = options, tables, applied_backends
         self.node = node or _node_state(options)
         self.timer = PhaseTimer()
         #: Warnings about the node and the plan.
@@ -61,9 +64,17 @@ class RunContext:
     def rules(self) -> list[CurrentRules]:
         """Return the iptables rules of each family, in the backend that the run uses."""
         if self._rules is None:
-            self._rules = [one for tools in self.tools() for one in self.node.rules(
-                tools.family, self.options.backend, self.tables, self.allow_both)]
+            self._rules = [one for tools in self.tools() for one in self._select_rules(tools)]
         return self._rules
+
+    def _select_rules(self, tools: IptablesTools) -> list[CurrentRules]:
+        applied = (self.applied_backends or {}).get(tools.family, "")
+        is_fixed = applied in tools.by_backend
+        backend = applied if is_fixed else self.options.backend
+        rules = self.node.rules(tools.family, backend, self.tables, self.allow_both or is_fixed)
+        if not self.allow_both:
+            self.warnings += other_backend_warnings(rules[0].tool, self.node.dumps(tools.family, backend))
+        return rules
 
     def rules_to_remove(self) -> list[CurrentRules]:
         """Return the rules of both backends for a run in another dataplane. The node needs no iptables for that."""

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
@@ -17,10 +17,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
 
 
-def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = ()) -> RuleSet:
-    """Return the iptables rules of all programs; none on a node without iptables. Raises ``NetfilterError``."""
+def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = (),
+                    native_tables: Collection[str] = ()) -> RuleSet:
+    """Return the iptables rules of all programs; none on a node without iptables. Raises ``NetfilterError``.
+
+    ``native_tables``: see ``merge_backends``.
+    """
     try:
-        tables: Tables = merge_backends(node.dumps(family))
+        tables: Tables = merge_backends(node.dumps(family), native_tables)
     except BackendError as error:
         if not error.missing:
             raise

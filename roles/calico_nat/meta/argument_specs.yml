@@ -336,8 +336,9 @@ argument_specs:
             or C(cali-) chains. If there are none, it selects the backend of the
             default C(iptables) command.
           - The module fails if both backends have such chains, because the kernel
-            would evaluate both. O(calico_nat_state=absent) removes the chains of
-            this module from both backends.
+            would evaluate both. If those of one backend are empty and unused, it
+            only warns. O(calico_nat_state=absent) removes the chains of this module
+            from both backends.
         type: str
         choices:
           - auto

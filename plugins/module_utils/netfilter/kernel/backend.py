@@ -4,13 +4,15 @@
 """Detect the iptables backend of an address family, ``nft`` or ``legacy``, and read its rules.
 
 Rules in both backends are active at the same time, with surprising results. So if one backend already has chains of
-kube-proxy, the kubelet or Felix, only that one is used. Only an audit accepts such chains in both backends.
+kube-proxy, the kubelet or Felix, only that one is used. If both have such chains, a module writes only if those of one
+backend are unused. Audits, removals and the node agent accept both.
 """
 
 from __future__ import annotations
 
 import os
-from collections.abc import Mapping
+import re
+from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
@@ -21,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipt
     base_name,
     tool_version,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import CHAIN_PREFIXES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
@@ -28,8 +31,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save
 #: The value of the option ``backend`` that asks for detection.
 AUTO = "auto"
 
-#: Prefixes of the chains that show which backend Kubernetes and Calico use.
-_CHAIN_PREFIXES = ("KUBE-", "cali-")
+#: Finds a rule that is in a chain of Kubernetes or Calico, or that leads to one.
+_kubernetes_rule = re.compile(f"-[Ajg] (?:{'|'.join(CHAIN_PREFIXES)})").search
 
 #: See :func:`merge_backends`.
 LEGACY_SUFFIX = " (legacy)"
@@ -106,12 +109,12 @@ def iptables_of_backend(family: str, backend: str, lock_timeout: int) -> Iptable
 def backends_to_read(tools: IptablesTools, backend: str) -> list[str]:
     """Return the backends of this node that may have rules, the default one and the requested one."""
     return [name for name in tools.by_backend
-            if name in (tools.default, backend) or _may_have_rules(tools.family, name)]
+            if name in (NFT, tools.default, backend) or legacy_tables(tools.family)]
 
 
 def backends_in_use(dumps: Mapping[str, Dump]) -> list[str]:
     """Return the backends that have chains of Kubernetes or Calico."""
-    return [name for name, dump in dumps.items() if dump.has_chain(_CHAIN_PREFIXES)]
+    return [name for name, dump in dumps.items() if dump.has_chain(CHAIN_PREFIXES)]
 
 
 def select_rules(tools: IptablesTools, dumps: Mapping[str, Dump], backend: str,
@@ -123,10 +126,13 @@ def select_rules(tools: IptablesTools, dumps: Mapping[str, Dump], backend: str,
         dumps: the rules by backend
         allow_both: if both backends have Kubernetes or Calico chains, return both
 
-    Raises ``BackendError`` if both backends have such chains, or only the one that was not requested.
+    Raises ``BackendError`` if both backends have such chains, or only the one that was not requested. Empty chains that
+    no rule leads to do not count if the other backend has rules.
     """
     family, by_backend, default = tools
     in_use = backends_in_use(dumps)
+    if len(in_use) > 1 and not allow_both:
+        in_use = [name for name in in_use if _kubernetes_rule(dumps[name].text)] or in_use
     if len(in_use) > 1:
         if allow_both and backend == AUTO:
             return [CurrentRules(by_backend[name], dumps[name], f"{family} ({name})") for name in in_use]
@@ -140,24 +146,34 @@ def select_rules(tools: IptablesTools, dumps: Mapping[str, Dump], backend: str,
     return [CurrentRules(by_backend[selected], dumps[selected], family)]
 
 
-def merge_backends(dumps: Mapping[str, Dump]) -> Tables:
-    """Return the rules of all backends. If both have a table, ``LEGACY_SUFFIX`` follows the legacy one's name."""
+def other_backend_warnings(selected: Iptables, dumps: Mapping[str, Dump]) -> list[str]:
+    """Return a warning if the backend that is not selected has chains of Kubernetes or Calico."""
+    return [f"{selected.family}: the rules are written to the iptables backend {selected.backend}, but {name} also has "
+            f"chains of Kubernetes or Calico ({_chain_names(dumps[name])}). The kernel evaluates both backends. Remove "
+            "these chains, and let all programs use the same backend"
+            for name in backends_in_use(dumps) if name != selected.backend]
+
+
+def merge_backends(dumps: Mapping[str, Dump], native_tables: Collection[str] = ()) -> Tables:
+    """Return the rules of all backends. If both have a table, ``LEGACY_SUFFIX`` follows the legacy one's name.
+
+    ``native_tables``: tables of the nft backend to leave out, because the caller reads them with ``nft``.
+    """
     tables: Tables = {}
     for backend in sorted(dumps, reverse=True):
-        found = dumps[backend].tables
+        found = {name: table for name, table in dumps[backend].tables.items()
+                 if backend != NFT or name not in native_tables}
         tables.update({name + LEGACY_SUFFIX if name in tables else name: table for name, table in found.items()})
     return tables
 
 
-def _may_have_rules(family: str, backend: str) -> bool:
-    """Return False if the legacy backend has no tables. Reading them would create them in the kernel."""
-    if backend == NFT:
-        return True
+def legacy_tables(family: str) -> list[str]:
+    """Return the tables that the legacy backend has. Reading any other would create it in the kernel."""
     try:
         with open(_TABLE_NAMES_FILE[family], encoding="ascii") as names:
-            return bool(names.read().strip())
+            return names.read().split()
     except OSError:
-        return False
+        return []
 
 
 def _both_in_use(family: str, dumps: Mapping[str, Dump]) -> str:
@@ -169,6 +185,6 @@ def _both_in_use(family: str, dumps: Mapping[str, Dump]) -> str:
 def _chain_names(dump: Dump) -> str:
     """Return the first chains of Kubernetes and Calico, for messages."""
     names = [f"{table} {chain}" for table, content in dump.tables.items() for chain in content.chains
-             if chain.startswith(_CHAIN_PREFIXES)]
+             if chain.startswith(CHAIN_PREFIXES)]
     more = f" and {len(names) - 3} more" if len(names) > 3 else ""
     return ", ".join(names[:3]) + more

@@ -13,7 +13,8 @@ import sys
 from collections.abc import Sequence
 from contextlib import suppress
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT, Iptables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import legacy_tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import LEGACY, NFT, Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
     Netlink,
@@ -67,6 +68,14 @@ def rules_fingerprint(family: str, backend: str, tables: Sequence[str]) -> objec
     domain, level = (socket.AF_INET, socket.IPPROTO_IP) if family == IPV4 else (socket.AF_INET6, socket.IPPROTO_IPV6)
     with socket.socket(domain, socket.SOCK_RAW, socket.IPPROTO_RAW) as one:
         return [_table_info(one, level, table) for table in tables]
+
+
+def other_backend_fingerprint(family: str, backend: str) -> object:
+    """Return a value that differs after a change in the backend that is not ``backend``. Raises ``OSError``."""
+    if backend != NFT:
+        return current_generation()
+    tables = legacy_tables(family)
+    return rules_fingerprint(family, LEGACY, tables) if tables else None
 
 
 def _table_info(one: socket.socket, level: int, table: str) -> bytes:

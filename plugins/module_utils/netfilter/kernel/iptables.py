@@ -3,7 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Run the iptables commands. All iptables processes are started here.
 
-A failed read is always an error and never treated as an empty state.
+A failed read is always an error and never treated as an empty state. If ``iptables-save`` cannot show a table because
+``nft`` has added a rule to it, the table is read chain by chain.
 """
 
 from __future__ import annotations
@@ -17,9 +18,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
     SaveFormatError,
     ToolError,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_edits import split_input
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
+    chain_policies,
+    delete_rules,
+    rules_by_handle,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, chain_lines
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
 
 NFT = "nft"
@@ -29,6 +36,11 @@ BACKENDS = (NFT, LEGACY)
 _LOCK_FILE = "/run/xtables.lock"
 _ERROR_LINE = re.compile(r"line:? (\d+)")
 _INCOMPATIBLE = re.compile(r"[Tt]able `?(\w+)'? is incompatible")
+#: Errors of the nft commands for a chain that they cannot show. Version 1.8.9 also calls a missing chain incompatible.
+_NOT_SHOWN = re.compile("is incompatible|Parsing nftables rule failed|No chain")
+_TABLES = ("raw", "mangle", "nat", "filter", "security")
+#: How many chains one process lists. Its run time grows with the square of their number.
+_LISTED_AT_ONCE = 500
 _VERSION = re.compile(r"v(\d+)\.(\d+)(?:\.(\d+))?")
 _SIMPLE_TARGETS = frozenset({"ACCEPT", "DROP", "RETURN", ""})
 _MAX_EXCERPT_LINES = 20
@@ -52,6 +64,8 @@ class Iptables:
         self._save, self._restore, self._iptables = paths
         self._run_save = run_save or (self._save,)
         self._lock_timeout = lock_timeout
+        #: Table and name of the chains that the commands could not show in the last :meth:`save`.
+        self._not_shown: list[tuple[str, str]] = []
 
     @property
     def random_fully(self) -> bool:
@@ -68,11 +82,65 @@ class Iptables:
         return self.backend == NFT and () < self.version < (1, 8, 8)
 
     def save(self, tables: Sequence[str]) -> Dump:
-        """Read all rules. Raises ``SaveFormatError`` if one of ``tables`` cannot be read completely."""
-        result = run_tool(self._run_save)
-        dump = Dump(result.stdout, (line.lstrip("# ") for line in result.stderr.splitlines() if line.strip()))
+        """Read all rules. Raises ``SaveFormatError`` if one of ``tables`` cannot be read.
+
+        Chains with rules that only ``nft`` can show have placeholders; see ``native_rules.py``.
+        """
+        self._not_shown = []
+        dump = self._save_shown() or self._save_by_table()
         self.check(dump, tables)
         return dump
+
+    def _save_shown(self, *options: str) -> Dump | None:
+        """Run ``iptables-save``. Return None if it cannot show a table that can be read chain by chain."""
+        can_read_chains = self.backend == NFT and bool(self._restore)
+        try:
+            result = run_tool([*self._run_save, *options])
+        except ToolError as error:
+            if can_read_chains and _NOT_SHOWN.search(error.stderr):
+                return None
+            raise
+        dump = Dump(result.stdout, (line.lstrip("# ") for line in result.stderr.splitlines() if line.strip()))
+        return None if can_read_chains and any(map(_INCOMPATIBLE.search, dump.notices)) else dump
+
+    def _save_by_table(self) -> Dump:
+        dumps = [self._save_shown("-t", table) or self._save_by_chain(table)
+                 for table in _TABLES if chain_policies(self.family, table)]
+        return Dump("".join(dump.text for dump in dumps), (notice for dump in dumps for notice in dump.notices))
+
+    def _save_by_chain(self, table: str) -> Dump:
+        policies = chain_policies(self.family, table)
+        # iptables cannot name other chains, so they are not ours.
+        names = sorted(name for name in policies if re.fullmatch(r"[^\s\"'!-][^\s\"']{0,27}", name))
+        text = "".join(self._list_chains(table, names[start:start + _LISTED_AT_ONCE])
+                       for start in range(0, len(names), _LISTED_AT_ONCE))
+        declarations = "".join(f":{name} {policies[name]} [0:0]\n" for name in names)
+        not_shown = [chain for name, chain in self._not_shown if name == table]
+        where = f", in chain {', '.join(not_shown[:3])}" if not_shown else ""
+        return Dump(f"*{table}\n{declarations}{text}COMMIT\n", [
+            f"{self.family}: table `{table}' has rules that only nft can show{where}. The table is read chain by "
+            "chain, which is slower. Create these rules with iptables, or move them to a table of their own"])
+
+    def _list_chains(self, table: str, chains: Sequence[str]) -> str:
+        """Return the rules of chains as ``iptables-save`` would."""
+        try:
+            # This input changes nothing. One process for each chain would take minutes on a large node.
+            listing = run_tool([self._restore, "--noflush"],
+                               "".join([f"*{table}\n", *(f"-S {chain}\n" for chain in chains), "COMMIT\n"])).stdout
+        except ToolError as error:
+            if not _NOT_SHOWN.search(error.stderr):
+                raise
+            if len(chains) > 1:
+                half = len(chains) // 2
+                return self._list_chains(table, chains[:half]) + self._list_chains(table, chains[half:])
+            self._not_shown.append((table, chains[0]))
+            # Another program may have just deleted the chain.
+            return chain_lines(chains[0], self._read_from_kernel(table, chains[0]) or ())
+        text, declared = re.subn(r"(?m)^-[NP] \S+(?: ACCEPT| DROP)?\n", "", listing)
+        if declared != len(chains):
+            raise SaveFormatError(f"{self.family}: {os.path.basename(self._restore)} has listed {declared} of "
+                                  f"{len(chains)} chains of table {table}, which iptables-save cannot show")
+        return text
 
     def check(self, dump: Dump, tables: Sequence[str]) -> None:
         """Raise ``SaveFormatError`` if a result of :meth:`save` does not have one of ``tables`` completely."""
@@ -84,39 +152,42 @@ class Iptables:
         return self._iptables is not None
 
     def rules_of(self, table: str, chain: str) -> list[str] | None:
-        """Return the rules of one chain, None if it does not exist. Much faster than :meth:`save` on a large node.
-
-        None is also returned for a table that the command cannot show, so call :meth:`save` at least once before.
-        """
-        lines = self._list(table, chain)
-        start = f"-A {chain} "
-        return None if lines is None else [line[len(start):] for line in lines if line.startswith(start)]
+        """Return the rules of one chain, None if it does not exist. Much faster than :meth:`save` on a large node."""
+        return self._list(table, chain)
 
     def first_rule(self, table: str, chain: str) -> str | None:
         """Return the first rule of a chain, ``""`` if it is empty, None if it does not exist."""
-        lines = self._list(table, chain, "1")
-        return None if lines is None else next((line for line in lines if line.startswith("-A ")), "")
+        rules = self._list(table, chain, "1")
+        return None if rules is None else next(iter(rules), "")
 
     def _list(self, table: str, chain: str, *position: str) -> list[str] | None:
         argv = [self._iptables or base_name(self.family), "-w", str(self._lock_timeout), "-t", table, "-S", chain,
                 *position]
         try:
-            return run_tool(argv).stdout.split("\n")
+            lines = run_tool(argv).stdout.split("\n")
         except ToolError as error:
-            # Exit code 1 stands for a missing chain. iptables-nft 1.8.9 calls that "incompatible".
-            if error.rc == 1 and ("No chain" in error.stderr or "incompatible" in error.stderr):
-                return None
-            raise
+            if not _NOT_SHOWN.search(error.stderr):
+                raise
+            return self._read_from_kernel(table, chain) if self.backend == NFT else None
+        start = f"-A {chain} "
+        return [line[len(start):] for line in lines if line.startswith(start)]
+
+    def _read_from_kernel(self, table: str, chain: str) -> list[str] | None:
+        rules = rules_by_handle(self.family, table, chain)
+        return None if rules is None else list(rules.values())
 
     def restore(self, text: str) -> None:
         """Run ``iptables-restore --noflush``, which commits each table atomically. Raises ``ToolError``."""
         # -w and the timeout must be separate arguments.
         argv = [self._restore, "-w", str(self._lock_timeout), "--noflush"]
+        delete_before, text, delete_after = split_input(self.family, text, self._not_shown)
+        delete_rules(self.family, delete_before)
         try:
             run_tool(argv, text)
         except ToolError as error:
             raise self._with_failed_lines(error, text) from None
         Iptables.transactions += text.count("\nCOMMIT\n")
+        delete_rules(self.family, delete_after)
 
     def _with_failed_lines(self, error: ToolError, text: str) -> ToolError:
         """Add the table and the lines that may have failed to an error."""

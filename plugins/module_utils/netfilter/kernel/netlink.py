@@ -20,6 +20,8 @@ _NLM_F_DUMP = 0x300
 _NLM_F_DUMP_INTR = 0x10
 _NLMSG_ERROR = 2
 _NLMSG_DONE = 3
+#: Constants of linux/netfilter/nfnetlink.h: the messages around a transaction, and their body for nftables.
+_BATCH_BEGIN, _BATCH_END, _BATCH_BODY = 0x10, 0x11, struct.pack("!BBH", 0, 0, 10)
 _HEADER = struct.Struct("=IHHII")
 _ATTRIBUTE = struct.Struct("=HH")
 #: Removes the two flag bits from the type of an attribute.
@@ -47,7 +49,7 @@ class Netlink:
     def dump(self, kind: int, body: bytes) -> list[bytes]:
         """Return all messages that answer a dump request. Repeat it if the kernel reports an inconsistent result."""
         for _attempt in range(_MAX_ATTEMPTS):
-            self._send(kind, _NLM_F_REQUEST | _NLM_F_DUMP, body)
+            self._send((kind, _NLM_F_REQUEST | _NLM_F_DUMP, body))
             messages, consistent = self._receive()
             if consistent:
                 return messages
@@ -55,12 +57,19 @@ class Netlink:
 
     def request(self, kind: int, body: bytes) -> list[bytes]:
         """Send a request, wait until the kernel confirms it, and return its answer."""
-        self._send(kind, _NLM_F_REQUEST | _NLM_F_ACK, body)
+        self._send((kind, _NLM_F_REQUEST | _NLM_F_ACK, body))
         return self._receive()[0]
 
-    def _send(self, kind: int, flags: int, body: bytes) -> None:
+    def transaction(self, kind: int, body: bytes) -> None:
+        """Send a request that changes nftables, and wait until the kernel confirms it."""
+        self._send((_BATCH_BEGIN, _NLM_F_REQUEST, _BATCH_BODY), (kind, _NLM_F_REQUEST | _NLM_F_ACK, body),
+                   (_BATCH_END, _NLM_F_REQUEST, _BATCH_BODY))
+        self._receive()
+
+    def _send(self, *messages: tuple[int, int, bytes]) -> None:
         self._sequence += 1
-        self._socket.send(_HEADER.pack(_HEADER.size + len(body), kind, flags, self._sequence, 0) + body)
+        self._socket.send(b"".join(_HEADER.pack(_HEADER.size + len(body), kind, flags, self._sequence, 0) + body
+                                   for kind, flags, body in messages))
 
     def _receive(self) -> tuple[list[bytes], bool]:
         """Return all messages of an answer, and whether they are consistent."""

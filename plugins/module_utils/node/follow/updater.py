@@ -25,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.memo import Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
     nft_generation,
+    other_backend_fingerprint,
     rules_fingerprint,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
@@ -73,7 +74,7 @@ class ModuleUpdater:
         #: The rules that it has left, as far as that is cheap to find out. Empty if the module also has sets, or if
         #: another program has changed rules since the last comparison.
         self._fingerprints: list[object] = []
-        self._warnings: Sequence[str] = ()
+        self._warnings: set[str] = set()
         self._health_checks: tuple[Mapping[tuple[str, str], tuple[int, int]], Sequence[str]] | None = None
 
     def is_untouched(self) -> bool:
@@ -100,7 +101,8 @@ class ModuleUpdater:
         known, self._known, self._input = self._known, None, None
         warnings: list[str] = []
         module = MODULES[self._module]
-        context = RunContext(options, module.tables, None if compare else known)
+        context = RunContext(options, module.tables, None if compare else known,
+                             applied_backends=configuration.backends())
         if context.node is not known:
             context.read_ahead()
         done = run(context, partial(self._build, params, needed, context), warnings.append,
@@ -118,7 +120,8 @@ class ModuleUpdater:
         for warning in warnings:
             if warning not in self._warnings:
                 self._log(f"{self._module}: warning: {warning}")
-        self._warnings = warnings
+        # Warnings about the node appear only if its rules are read.
+        self._warnings = {*warnings, *(self._warnings if context.node is known else ())}
         return Updated(_summary(done), time.monotonic() - started, self._health_checks)
 
     def count_rules(self) -> dict[tuple[str, str], int]:
@@ -147,8 +150,8 @@ class ModuleUpdater:
         try:
             if self._rules is None:
                 return [nft_generation() - Iptables.transactions]
-            return [rules_fingerprint(one.tool.family, one.tool.backend, MODULES[self._module].tables)
-                    for one in self._rules]
+            return [(rules_fingerprint(one.tool.family, one.tool.backend, MODULES[self._module].tables),
+                     other_backend_fingerprint(one.tool.family, one.tool.backend)) for one in self._rules]
         except OSError:
             return []
 

@@ -36,7 +36,8 @@ def _reapply(state_dir: StateDir, configuration: Configuration, log: Log) -> boo
     params = configuration.params_for_rerun()
     try:
         _check_cluster_file(state_dir, configuration)
-        context = RunContext(RunOptions.from_params(params, check_mode=False), MODULES[module].tables)
+        context = RunContext(RunOptions.from_params(params, check_mode=False), MODULES[module].tables,
+                             applied_backends=configuration.backends())
         context.read_ahead()
         done = run(context, partial(MODULES[module].build, params, None, context),
                    lambda warning: log(f"{module}: warning: {warning}"))

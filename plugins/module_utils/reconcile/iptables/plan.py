@@ -8,9 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import SaveFormatError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX, CurrentRules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import LEGACY
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import has_placeholder
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs, set_diffs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import keep_referenced_sets, plan_sets
@@ -19,7 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summa
     count_members,
     plan_hash,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import EMPTY_TABLE, plan_family
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
@@ -51,6 +53,8 @@ class IptablesPlan:
         with self._timer.phase("plan"):
             #: The plan for each family.
             self.changes = [_plan(state, context.warnings) for state in states]
+            for change in self.changes:
+                _check_readable(change, may_replace=context.applied_backends is not None)
         #: The rules at the end of the run. None if they were not read completely.
         self.rules: Sequence[CurrentRules] | None = [one.state.current for one in self.changes]
 
@@ -156,6 +160,23 @@ def _plan(state: FamilyState, warnings: list[str]) -> PlannedChange:
     warnings += [f"set {name} cannot be read and will be replaced: {found.unreadable}"
                  for name, found in state.sets.items() if found.unreadable]
     return PlannedChange(state, plan, keep_referenced_sets(plan_sets(state.sets, state.desired), plan, warnings))
+
+
+def _check_readable(change: PlannedChange, may_replace: bool) -> None:
+    """Raise ``SaveFormatError`` if a plan needs the text of rules that only nft can show.
+
+    ``may_replace``: owned chains with such rules may be replaced, although that cannot be undone.
+    """
+    current = change.state.current
+    for plan in change.plan.tables:
+        chains = current.dump.tables.get(plan.table, EMPTY_TABLE).chains
+        needed = [shared.name for shared in change.state.desired.tables[plan.table].shared_chains]
+        if current.dump.notices and not may_replace:
+            needed += [*(write.chain.name for write in plan.writes), *plan.removals]
+        for name in needed:
+            if has_placeholder(chains.get(name, ())):
+                raise SaveFormatError(f"{current.label}: iptables cannot show chain {name} of table {plan.table}, "
+                                      "because nft has created a rule in it. Remove that rule")
 
 
 def _diff(change: PlannedChange, dataplane: IptablesDataplane, limit: int) -> list[dict[str, str]]:
