@@ -13,6 +13,7 @@ import pytest
 from support.agent import Agent
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.follower import ask, followed_cluster, follower
+from support.programs import running
 
 CLUSTER = [kubernetes_node("node-1"), service(), endpoint_slice("10.244.1.5")]
 PORTS = {"healthz_bind_address": "0.0.0.0:10256", "metrics_bind_address": "127.0.0.1:10249"}
@@ -55,6 +56,24 @@ def test_a_busy_port_is_opened_when_it_is_free(nft_agent: Agent) -> None:
         program.wait_for_log("10256 cannot be served")
         other.close()
         program.wait(lambda: ask(nft_agent.node, 10256, "/healthz")[0] == 200)
+
+
+def test_kube_proxy_gets_its_ports_while_it_runs(nft_agent: Agent, tmp_path: Path) -> None:
+    def open_ports() -> list[int]:
+        return [port for port in (10256, 19249, 32000) if ask(nft_agent.node, port, "/healthz")[0]]
+
+    balancer = service(type="LoadBalancer", externalTrafficPolicy="Local", healthCheckNodePort=32000)
+    with followed_cluster(nft_agent, [CLUSTER[0], balancer, CLUSTER[2]],
+                          **{**PORTS, "metrics_bind_address": "127.0.0.1:19249"}), ExitStack() as proxy:
+        proxy.enter_context(running("kube-proxy", nft_agent.node, tmp_path))
+        with follower(nft_agent) as program:
+            program.wait_for_update()
+            assert open_ports() == [19249]
+            proxy.close()
+            program.wait(lambda: len(open_ports()) == 3)
+            with running("kube-proxy", nft_agent.node, tmp_path):
+                program.wait_for_log("It gets the ports", 2)
+                assert open_ports() == [19249]
 
 
 def test_only_the_given_conntrack_timeouts_are_set(nft_agent: Agent) -> None:

@@ -45,13 +45,18 @@ def start_control_plane(ctl: Machine, cleanup: ExitStack) -> ClusterAdmin:
         ctl.network, ctl.folder, "--bind-address=0.0.0.0", f"--advertise-address={CONTROLLER_ADDRESS}",
         "--endpoint-reconciler-type=lease", "--allow-privileged"))
     # This phase also grants the administrator's permissions.
-    _kubeadm(ctl, "addon", "kube-proxy")
+    install_kube_proxy(ctl)
     ctl.start("controller-manager", str(binary("kube-controller-manager")), f"--kubeconfig={_ADMIN}",
               "--leader-elect=false", "--secure-port=0", "--controllers=serviceaccount-token,serviceaccount",
               f"--service-account-private-key-file={SHARED}/server.key", f"--root-ca-file={_PKI}/ca.crt")
     wait_until(lambda: admin.request("GET", "/api/v1/namespaces/default/serviceaccounts")["items"],
                "the controller manager has created a ServiceAccount")
     return admin
+
+
+def install_kube_proxy(ctl: Machine) -> None:
+    """Create or restore the DaemonSet, the ConfigMap and the account of kube-proxy."""
+    _kubeadm(ctl, "addon", "kube-proxy")
 
 
 def _kubeadm(ctl: Machine, *phase: str) -> None:

@@ -85,6 +85,8 @@ class KubeProxy:
     def _has_synced(self) -> bool:
         self._node.assert_running("kube-proxy", self._pid)
         try:
-            return bool(_synced(self.metrics()))
+            metrics = self.metrics()
+            # The service that follows the cluster has the same metric, and may still have the port.
+            return bool(_synced(metrics)) and "nodenet_follow" not in metrics
         except OSError:
             return False

@@ -9,6 +9,7 @@ The lab has neither a kubelet nor systemd, so the test starts and stops the prog
 from __future__ import annotations
 
 import base64
+import json
 import re
 import shlex
 from contextlib import ExitStack
@@ -16,6 +17,7 @@ from contextlib import ExitStack
 import pytest
 from lab import readme
 from lab.cluster import Lab
+from lab.control_plane import install_kube_proxy
 from lab.network import NUMBERS, node_address
 from support.follower import ask
 from support.node import Node
@@ -27,6 +29,7 @@ pytestmark = pytest.mark.spoils_lab
 
 _PAGE = (readme.TOP / "docs/follow.md").read_text(encoding="utf-8")
 _FOLDER = "/var/lib/nodenet/follow"
+_HEALTH_CHECK = 32090
 _TIMEOUTS = [f"net.netfilter.nf_conntrack_tcp_timeout_{name}" for name in ("established", "close_wait")]
 _REQUESTS = [(10256, "/healthz", "HEAD"), (10256, "/livez", "OPTIONS"), (10256, "*", "OPTIONS"), (10256, "/", "GET"),
              (10256, "/healthz", "GET", "::1"), (10249, "/healthz", "GET")]
@@ -61,6 +64,52 @@ def _move_web1(lab: Lab, server: int) -> None:
         lab.wait_for_reply(f"server{server}", f"pod{number}", "10.96.0.81", 80)
 
 
+def _node_selector(lab: Lab) -> dict[str, str]:
+    daemon_set = lab.api.request("GET", "/apis/apps/v1/namespaces/kube-system/daemonsets/kube-proxy")
+    return daemon_set["spec"]["template"]["spec"]["nodeSelector"]
+
+
+def _wait_for_ports(lab: Lab, program: str) -> None:
+    """Wait until a program has the ports for health checks and metrics on all nodes."""
+    def has_ports(name: str, number: int) -> bool:
+        listeners = [lab.exec(name, "ss", "-Hltnp", f"sport = {port}") for port in (_HEALTH_CHECK, 10256, 10249)]
+        return (all(f'(("{program}' in text for text in listeners)
+                and ask(lab.network[name], _HEALTH_CHECK, "/", host=node_address(number))[0] == 200)
+
+    wait_until(lambda: all(has_ports(f"node{number}", number) for number in NUMBERS), f"{program} has all ports")
+
+
+def _check_upgrade_with_kubeadm(lab: Lab, original_selector: dict[str, str]) -> None:
+    """The phase that an upgrade runs restores the DaemonSet, so kube-proxy starts beside follow."""
+    selector = _node_selector(lab)
+    install_kube_proxy(lab.ctl)
+    assert _node_selector(lab) == original_selector != selector
+    for proxy in lab.proxies.values():
+        proxy.start()
+    _wait_for_ports(lab, "kube-proxy")
+    _move_web1(lab, 1)
+    _run(lab, *_steps("Upgrades with kubeadm"))
+    assert _node_selector(lab) == selector
+    for proxy in lab.proxies.values():
+        proxy.stop()
+    _move_web1(lab, 2)
+    _wait_for_ports(lab, "python")
+
+
+def _check_busy_port(lab: Lab, list_events: str, restart_proxy: str) -> None:
+    """The documented commands show that kube-proxy did not get a port, and delete only the pod of that node."""
+    lab.proxies["node1"].stop()
+    with lab.network["node1"].listen("0.0.0.0", _HEALTH_CHECK):
+        lab.proxies["node1"].start()
+        wait_until(lambda: "node node1 failed" in _run(lab, list_events), "kube-proxy has reported the port")
+    for name in ("node1", "node2"):
+        lab.kubectl("-n", "kube-system", "run", name, "--image=kube-proxy", "--labels=k8s-app=kube-proxy",
+                    "--overrides", json.dumps({"spec": {"nodeName": name, "terminationGracePeriodSeconds": 0}}))
+    _run(lab, restart_proxy)
+    assert lab.kubectl("-n", "kube-system", "get", "pods", "-o", "name") == "pod/node2\n"
+    lab.proxies["node1"].start()
+
+
 def _check_credentials(lab: Lab, output: str) -> None:
     encoded = lab.api.request("GET", "/api/v1/namespaces/kube-system/secrets/nodenet-follow")["data"]["token"]
     token = base64.b64decode(encoded).decode()
@@ -75,14 +124,18 @@ def _check_credentials(lab: Lab, output: str) -> None:
 @pytest.mark.timeout(1800)
 def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
     install, stop_proxy, apply = _steps("From kube-proxy to follow")
-    start_proxy, remove, delete_account = _steps("Back to kube-proxy")
+    start_proxy, remove, list_events, restart_proxy, clean_up = _steps("Back to kube-proxy")
+    selector = _node_selector(lab)
+    lab.kubectl("patch", "service", "ingress", "-p", json.dumps({"spec": {
+        "type": "LoadBalancer", "healthCheckNodePort": _HEALTH_CHECK}}))
     # The nodes cannot install packages.
     lab.ctl.write("group_vars/nodes.yml", "{follow_service_manager: none, node_prerequisites: false,"
                                           f" ansible_pipelining: true, ansible_user: {readme.USER}}}")
     # Its mode is not that of the ConfigMap.
     lab.ctl.write("host_vars/node3.yml", "kube_nat_mode: nftables")
     expected = {name: (_behaviour(node.network), _labels(node.network)) for name, node in lab.nodes.items()}
-    with lab.churn(2), ExitStack() as cleanup:
+    with ExitStack() as cleanup, ExitStack() as churn:
+        churn.enter_context(lab.churn(2))
         clients = [cleanup.enter_context(ContinuousClient(lab.network[host], address, port, 0.1, seconds=9))
                    for number in NUMBERS for host, address, port in (
                        (f"pod{number}", "10.96.0.81", 80), ("client", node_address(number), 30081))]
@@ -103,23 +156,30 @@ def test_from_kube_proxy_to_follow_and_back(lab: Lab) -> None:
             ours = {metric: names for metric, names in _labels(one).items() if metric in labels}
             assert len(ours) >= 9 and ours == {metric: labels[metric] for metric in ours}
             assert "forbidden" not in (lab.ctl.folder / f"{name}-follow.log").read_text()
+        _wait_for_ports(lab, "python")
+        # Each change would give kube-proxy another attempt to open its ports.
+        churn.close()
+        _check_upgrade_with_kubeadm(lab, selector)
 
         _run(lab, start_proxy)
         for proxy in lab.proxies.values():
             proxy.start()
+        _wait_for_ports(lab, "kube-proxy")
         _move_web1(lab, 3)
         for name, pid in pids.items():
             lab.exec(name, "kill", pid)
         wait_until(lambda: not any(lab.nodes[name].is_running(pid) for name, pid in pids.items()), "follow has ended")
         _run(lab, remove)
-        _run(lab, delete_account)
+        _check_busy_port(lab, list_events, restart_proxy)
+        _run(lab, clean_up)
+        assert _node_selector(lab) == selector
+        assert "nodenet.example" not in lab.kubectl("get", "nodes", "--show-labels")
         _move_web1(lab, 1)
         results = [client.stop() for client in clients]
     print(results)
     assert all(succeeded and not failed for succeeded, failed, _errors in results)
     assert all(node.run("test", "-e", "/var/lib/nodenet").returncode for node in lab.nodes.values())
-    wait_until(lambda: all(ask(node.network, 10256, "/healthz")[0] == 200 for node in lab.nodes.values()),
-               "kube-proxy has its port again")
+    _wait_for_ports(lab, "kube-proxy")
 
 
 def test_credentials_that_can_write_get_a_warning(lab: Lab) -> None:

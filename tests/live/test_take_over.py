@@ -12,10 +12,11 @@ from pathlib import Path
 
 import pytest
 from live.changes import NODE, own_node
-from live.kube_proxy import ALL_PROXIES, Proxy, kube_proxy
+from live.kube_proxy import ALL_PROXIES, PROXIES, Proxy, kube_proxy, start_kube_proxy
 from support.agent import Agent
 from support.builders import endpoint_slice, service
 from support.cluster_api import ClusterApi, cluster_api
+from support.follower import ask, follower, write_options
 from support.node import Node, Result, node
 from support.pod_network import PodNetwork
 from support.traffic import ContinuousClient, run_server
@@ -71,3 +72,30 @@ def test_take_over_and_give_back(proxy: Proxy, tmp_path: Path) -> None:
                     succeeded, failed, errors = client.stop()
                 assert succeeded > 100
                 assert failed == 0, errors
+
+
+@pytest.mark.parametrize("proxy", PROXIES, ids="-".join)
+def test_kube_proxy_gets_all_ports_if_it_starts_beside_follow(proxy: Proxy, tmp_path: Path) -> None:
+    """No object changes, so kube-proxy has only one attempt to open the health check node port."""
+    def listeners() -> list[str]:
+        lines = one.exec("ss", "-Hltnp", "sport = 32000 or sport = 10256 or sport = 10249").splitlines()
+        return ["kube-proxy" if '"kube-proxy"' in line else "follow" for line in lines]
+
+    with node(proxy.backend) as one, cluster_api(one, tmp_path / "pki") as api:
+        one.add_interface("eth0", ["192.0.2.11/24"])
+        agent = Agent(one, tmp_path)
+        api.replace([own_node(f"v{proxy.version}"), endpoint_slice("10.244.1.5"),
+                     service(type="LoadBalancer", externalTrafficPolicy="Local", healthCheckNodePort=32000)])
+        # The module detects the options in the rules that kube-proxy leaves.
+        with kube_proxy(one, proxy, tmp_path, NODE, clusterCIDR="10.244.0.0/16"):
+            pass
+        _run(agent, api)
+        write_options(agent, tmp_path / "pki", healthz_bind_address="0.0.0.0:10256",
+                      metrics_bind_address="127.0.0.1:10249")
+        with follower(agent) as program:
+            for _start in range(2):
+                program.wait(lambda: set(listeners()) == {"follow"} and ask(one, 32000, "/", host="192.0.2.11")[0])
+                with start_kube_proxy(one, proxy, tmp_path, NODE, clusterCIDR="10.244.0.0/16"):
+                    program.wait(lambda: listeners().count("kube-proxy") >= 3 and "follow" not in listeners())
+                    assert "localEndpoints" in ask(one, 32000, "/", host="192.0.2.11")[1]
+                    program.wait(lambda: _run(agent, api, check=True)["diff"] == [])

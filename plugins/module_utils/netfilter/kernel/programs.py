@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 #: kube-proxy, and programs that contain it.
@@ -35,15 +35,26 @@ def describe(programs: Sequence[OtherProgram]) -> str:
     return f"{' and '.join(names)} {'is' if len(names) == 1 else 'are'} running on this node ({signs})"
 
 
-def running_programs(names: Sequence[str]) -> list[OtherProgram]:
-    """Return the processes in this network namespace that run a program with one of these names."""
+def running_programs(names: Sequence[str], pids: Iterable[int] | None = None) -> list[OtherProgram]:
+    """Return the processes in this network namespace that run a program with one of these names.
+
+    ``pids``: check only these processes or threads.
+    """
     namespace = _namespace("self", "net")
     found = []
-    for pid in sorted(filter(str.isdigit, os.listdir("/proc")), key=int):
+    for pid in sorted(filter(str.isdigit, os.listdir("/proc")), key=int) if pids is None else map(str, pids):
         name = _program_name(pid, names) if _namespace(pid, "net") == namespace else None
         if name:
             found.append(OtherProgram(name, f"pid {pid}"))
     return found
+
+
+def newest_pid() -> int:
+    """Return the id of the process or thread that was created last; 0 if it is unknown."""
+    try:
+        return int(_read("/proc/loadavg").rpartition(" ")[2])
+    except (OSError, ValueError):
+        return 0
 
 
 def process_in_container(programs: Sequence[OtherProgram]) -> str | None:

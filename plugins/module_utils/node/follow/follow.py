@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.
 from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.conntrack_timeouts import set_timeouts
 from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.garbage import GarbageCollector
+from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.handover import PROXY_PORTS, PortHandover
 from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.health_checks import HealthChecks
 from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.http_messages import Respond
 from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.http_servers import HttpServers
@@ -81,6 +82,8 @@ class _Follower:
         self._updaters: dict[str, ModuleUpdater] = {}
         self._statistics = Statistics(self._store, 2 * options.sync_period, self._count_rules)
         servers = HttpServers(log)
+        self._handover = PortHandover(servers, log)
+        self._handover.check()
         self._health_checks = HealthChecks(servers, lambda: self._statistics.healthy)
         self._serve(servers, options.healthz_bind_address, self._statistics.health)
         self._serve(servers, options.metrics_bind_address, self._statistics.metrics)
@@ -102,6 +105,7 @@ class _Follower:
         garbage = GarbageCollector()
         sys.setswitchinterval(_SWITCH_INTERVAL)
         os.environ.setdefault("GLIBC_TUNABLES", _TOOL_TUNABLES)
+        threading.Thread(target=self._handover.run, args=(self._stopped.wait,), daemon=True, name="handover").start()
         self._set_timeouts()
         self._watch(self._configurations())
         if not self._store.collections:
@@ -137,7 +141,8 @@ class _Follower:
     def _serve(self, servers: HttpServers, address: str, respond: Respond) -> None:
         try:
             if address:
-                servers.open(*split_address(address), respond, address)
+                host, port = split_address(address)
+                servers.open(host, port, respond, address, is_proxy_port=port in PROXY_PORTS)
         except ValueError as error:
             self._log(f"warning: {error}")
 

@@ -31,6 +31,7 @@ _RETRY_SECONDS = 1.0
 class _Server:
     name: str
     respond: Respond
+    is_proxy_port: bool
     listener: socket.socket | None = None
     has_failed: bool = False
 
@@ -53,13 +54,17 @@ class HttpServers:
         self._servers: dict[tuple[str, int], _Server] = {}
         #: The oldest first.
         self._clients: dict[socket.socket, _Client] = {}
+        self._has_proxy = False
         self._selector = selectors.DefaultSelector()
         threading.Thread(target=self._run, daemon=True, name="http").start()
 
-    def open(self, host: str, port: int, respond: Respond, name: str) -> None:
-        """Serve an address as soon as it is free. An empty host stands for all addresses. ``name`` is for messages."""
+    def open(self, host: str, port: int, respond: Respond, name: str, is_proxy_port: bool = True) -> None:
+        """Serve an address as soon as it is free. An empty host stands for all addresses. ``name`` is for messages.
+
+        ``is_proxy_port``: kube-proxy needs this port if it runs.
+        """
         with self._lock:
-            self._listen(host, port, self._servers.setdefault((host, port), _Server(name, respond)))
+            self._listen(host, port, self._servers.setdefault((host, port), _Server(name, respond, is_proxy_port)))
 
     def close(self, host: str, port: int) -> None:
         """Stop to serve an address, if it is open."""
@@ -68,8 +73,18 @@ class HttpServers:
             if server is not None and server.listener is not None:
                 self._close(server.listener)
 
+    def leave_to_proxy(self, has_proxy: bool) -> None:
+        """Close the ports that kube-proxy needs and keep them closed, or open them again."""
+        with self._lock:
+            self._has_proxy = has_proxy
+            for (host, port), server in self._servers.items():
+                if has_proxy and server.is_proxy_port and server.listener is not None:
+                    self._close(server.listener)
+                    server.listener = None
+                self._listen(host, port, server)
+
     def _listen(self, host: str, port: int, server: _Server) -> None:
-        if server.listener is not None:
+        if server.listener is not None or (self._has_proxy and server.is_proxy_port):
             return
         both = not host and socket.has_dualstack_ipv6()
         try:
