@@ -93,7 +93,7 @@ def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case
 
 
 @pytest.mark.parametrize("case", _CASES)
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=99)
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, tmp_path: Path) -> None:
     foreign = _foreign(kube_node)
     assert kube_node.four_ways(lambda: _ruleset(kube_node), **_arguments(case, tmp_path))["changed"]

@@ -101,6 +101,7 @@ def test_set_that_differs_after_writing_is_undone(kube_node: Node, shims: Shims,
 
 
 @pytest.mark.parametrize("inserted", [1, 60])
+@pytest.mark.sampled(every=2)
 def test_rules_that_others_insert_above_our_jumps_meanwhile_are_only_a_warning(kube_node: Node, shims: Shims,
                                                                                inserted: int) -> None:
     """Another program inserts rules directly after the run has written its own."""

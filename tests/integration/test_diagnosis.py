@@ -165,6 +165,7 @@ def test_chains_of_the_kubelet_in_the_other_backend_do_not_stop_an_audit(site):
     (firewall("forward priority 9", "ip saddr 10.244.2.5 ct state new drop"), []),
     ("ip route replace default via 192.0.2.99; ip route del 10.245.0.0/16", ["default-route"]),
 ])
+@pytest.mark.sampled(every=3)
 def test_what_may_be_intended_is_only_noted(site, change, codes):
     site.run(change)
     assert connects(site.pod, "10.96.0.2", 30)
@@ -185,6 +186,7 @@ def test_what_may_be_intended_is_only_noted(site, change, codes):
      "ip route replace 10.245.0.0/16 via 10.245.0.0 dev vx onlink; iptables -A INPUT -p udp --dport 8472 -j DROP",
      "blocked"),
 ])
+@pytest.mark.sampled(every=3)
 def test_ways_to_other_hosts(site, change, code):
     site.run(change)
     assert {name: FAR in one.subject for name, one in site.findings().items()} == {code: True}

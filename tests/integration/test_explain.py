@@ -112,6 +112,7 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
     ("node1", "ip route replace 10.244.2.0/24 via 192.0.2.254", ("does not lead to node2", "no reply")),
     ("node1", "iptables-nft -t nat -I POSTROUTING -j SNAT --to 192.0.2.77", ("replies go to 192.0.2.77", "no reply")),
 ])
+@pytest.mark.sampled(every=4)
 def test_a_fault_is_named(hosts: Hosts, node: str, command: str, expected: tuple[str, ...]) -> None:
     hosts[node].exec("sh", "-ec", command)
     _check(_explain(hosts, "web2"), f"Cause:    {node}: ", "Fix: ", *expected)

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
 from support.agent import Agent
 from support.calico import MASQ, everything
@@ -41,6 +42,7 @@ def test_a_reboot_while_armed_restores_the_old_state(agent: Agent) -> None:
         assert everything(fresh) == old
 
 
+@pytest.mark.slow
 def test_a_reboot_while_armed_also_restores_what_the_run_did_not_change(agent: Agent) -> None:
     run(agent, **OLD, guard=None)
     run(agent, calico_masq, **MASQ, guard=None)

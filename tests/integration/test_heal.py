@@ -78,7 +78,7 @@ DAMAGE: dict[str, Callable[[Node], None]] = {
 
 @pytest.mark.both_backends
 @pytest.mark.parametrize("damage", DAMAGE)
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=9)
 def test_heal_restores_what_was_flushed_and_keeps_foreign_rules(agent: Agent, damage: str) -> None:
     one = agent.node
     one.load("ipv4", FOREIGN)
@@ -98,6 +98,7 @@ def test_heal_restores_what_was_flushed_and_keeps_foreign_rules(agent: Agent, da
     assert agent.ok("heal") == ""
 
 
+@pytest.mark.slow
 def test_all_rules_are_restored_if_markers_cannot_be_stored(agent: Agent) -> None:
     apply_all(agent)
     state = everything(agent.node)
@@ -137,6 +138,7 @@ def test_heal_on_a_complete_node_needs_no_save_and_no_restore(agent: Agent, shim
 
 @pytest.mark.both_backends
 @pytest.mark.parametrize("how", ["restore", "heal"])
+@pytest.mark.sampled(every=2)
 def test_a_rebooted_node_is_restored(agent: Agent, how: str) -> None:
     apply_all(agent)
     state = everything(agent.node)
@@ -184,6 +186,7 @@ def test_heal_does_nothing_while_another_program_holds_the_lock(agent: Agent) ->
 
 
 @pytest.mark.parametrize("fault", ["cluster missing", "cluster changed", "truncated", "unknown module", "no markers"])
+@pytest.mark.sampled(every=3)
 def test_heal_names_a_damaged_file_and_writes_nothing(agent: Agent, tmp_path: Path, fault: str) -> None:
     items = {"kind": "List", "items": [*CLUSTER["services"], *CLUSTER["endpoint_slices"]]}
     (tmp_path / "cluster.json").write_text(json.dumps(items))

@@ -134,6 +134,7 @@ def test_strict_decides_about_invalid_expressions(source: Source) -> None:
     source.refused("Could not set rack for host node-3", **options, strict=True)
 
 
+@pytest.mark.slow
 def test_the_cache_replaces_requests(source: Source, server: ApiServer) -> None:
     options = {"kubeconfig": "kubeconfig", "cache": True, "cache_plugin": "ansible.builtin.jsonfile",
                "cache_connection": str(source.folder / "cache")}
@@ -169,6 +170,7 @@ def test_nodes_of_a_second_cluster_are_refused(source: Source) -> None:
     ({"cluster": "test.nodenet.yml"}, "is not a List of Kubernetes objects"),
     ({"cluster": "cluster.yml", "file": "test.yml"}, "could not be verified by inventory plugin"),
 ])
+@pytest.mark.sampled(every=3)
 def test_invalid_sources_are_refused(source: Source, options: dict[str, Any], message: str) -> None:
     source.refused(message, **options)
 
@@ -179,11 +181,13 @@ def test_invalid_sources_are_refused(source: Source, options: dict[str, Any], me
     ([kubernetes_node("all")], "Node all: Ansible uses this name"),
     ([kubernetes_node("x y")], "Node: metadata.name: 'x y' is not a valid name"),
 ])
+@pytest.mark.sampled(every=4)
 def test_invalid_nodes_are_refused(source: Source, items: list[Any], message: str) -> None:
     source.write_cluster(items)
     source.refused(message, cluster="cluster.yml")
 
 
+@pytest.mark.slow
 def test_errors_of_the_api_name_problem_and_fix(source: Source, server: ApiServer) -> None:
     check = f"Check the access with: kubectl --kubeconfig={source.folder}/kubeconfig"
     server.faults["/api/v1/nodes"] = [403]

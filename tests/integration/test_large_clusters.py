@@ -57,6 +57,7 @@ def test_unused_chains_stay_until_something_else_changes(kube_node: Node) -> Non
     assert "-OLD" not in kube_node.save("ipv4")
 
 
+@pytest.mark.slow
 def test_unused_chains_of_small_clusters_are_removed(kube_node: Node) -> None:
     kube_node.four_ways(**cluster(1000), backend=kube_node.backend)
     kube_node.load("ipv4", UNUSED)

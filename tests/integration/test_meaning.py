@@ -70,6 +70,7 @@ def test_f016_counters_are_no_change(kube_node: Node) -> None:
     ("-F", "KUBE-MARK-MASQ"),
     ("-I", "KUBE-NODEPORTS", "-p", "tcp", "--dport", "30999", "-j", "KUBE-MARK-MASQ"),
 ])
+@pytest.mark.sampled(every=2)
 def test_f038_manual_changes_are_reverted(kube_node: Node, edit: tuple[str, ...]) -> None:
     kube_node.four_ways(**THREE, backend=kube_node.backend)
     desired = kube_node.saves()

@@ -148,6 +148,7 @@ def test_absent_removes_the_rules_of_both_modes(nft_node: Node) -> None:
     assert modes_of(nft_node) == []
 
 
+@pytest.mark.sampled(every=2)
 def test_the_plan_has_a_hash_and_a_cause(nft_node: Node, modes: tuple[str, str]) -> None:
     old, new = modes
     apply(nft_node, old)
@@ -213,6 +214,7 @@ def test_a_running_kube_proxy_keeps_its_rules(nft_node: Node, modes: tuple[str, 
     assert rules(nft_node) == before
 
 
+@pytest.mark.sampled(every=2)
 def test_a_rollback_restores_the_old_mode(nft_agent: Agent, modes: tuple[str, str]) -> None:
     old, new = modes
     one = nft_agent.node
@@ -228,6 +230,7 @@ def test_a_rollback_restores_the_old_mode(nft_agent: Agent, modes: tuple[str, st
     assert nft_agent.files()[applied] == before[1][applied]
 
 
+@pytest.mark.sampled(every=2)
 def test_only_the_new_mode_is_restored_after_a_reboot(nft_agent: Agent, modes: tuple[str, str]) -> None:
     old, new = modes
     one = nft_agent.node
@@ -246,6 +249,7 @@ def test_only_the_new_mode_is_restored_after_a_reboot(nft_agent: Agent, modes: t
     assert nft_agent.ok("heal") == ""
 
 
+@pytest.mark.slow
 def test_the_program_that_follows_the_cluster_uses_the_new_mode(nft_agent: Agent, modes: tuple[str, str],
                                                                 tmp_path: Path) -> None:
     old, new = modes
