@@ -5,7 +5,8 @@
 #   ansible-playbook -i inventory.yml metal.nodenet.plan
 nodes:
   vars:
-    # kubectl get nodes,services,endpointslices,ippools,bgpconfigurations -A -o yaml >cluster.yml
+    # kubectl get nodes,services,endpointslices,ippools,bgpconfigurations,felixconfigurations,clusterinformations,pods \
+    #   -A -o yaml >cluster.yml
     nodenet_cluster_file: cluster.yml
     # Or read the cluster from its API instead:
     # nodenet_cluster_api:

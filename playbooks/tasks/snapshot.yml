@@ -6,6 +6,8 @@
     api: "{{ fleet_source.api | default(omit) }}"
     select: "{{ fleet_source.select | default(omit) }}"
     record_changes: "{{ fleet_record_changes | default(false) }}"
+    audit: "{{ fleet_reads_only | default(false) }}"
+    floating_ips: "{{ calico_nat_floating_ip_enabled | default(false, true) }}"
     # A support bundle may lack objects. It must not become the state that the next apply is compared with.
     dest: "{{ fleet_dir }}/snapshots{{ '-of-saves' if fleet_of_saves | default(false) else '' }}"
     allow_empty: "{{ nodenet_allow_empty | default(fleet_of_saves | default(omit, true)) }}"

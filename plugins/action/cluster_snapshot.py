@@ -11,17 +11,21 @@ from typing import Any
 
 import ansible.constants as C
 from ansible.errors import AnsibleActionFail
+from ansible.module_utils.common.validation import check_type_dict
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import is_name
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError, is_name
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import (
     PROXY_KINDS,
     describe_missing,
+    kinds_read,
     missing_kinds,
+    with_markers,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import enables_floating_ips
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.modules.cluster_snapshot import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
@@ -36,7 +40,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names im
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import compress, reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import select, title
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import SnapshotFolder, find_lost_services
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import Guards, SnapshotFolder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables
@@ -67,7 +71,7 @@ class ActionModule(ActionBase):
         try:
             with no_garbage_collection():
                 return self._create_snapshot(options)
-        except ClusterFileError as error:
+        except (ClusterFileError, ObjectError) as error:
             # Do not log the cause, which can contain secrets.
             raise AnsibleActionFail(name_variables(str(error))) from None
 
@@ -79,24 +83,25 @@ class ActionModule(ActionBase):
         listings: dict[str, Listing] = {}
         source, items = self._read(options, listings)
         _check_objects(source, items)
+        guards, calico, read = Guards(options["audit"]), has_calico(items), {*kinds_read(items), *listings}
+        selected = select(items, options["select"])
+        services = _services(selected)
         if not options["allow_empty"]:
-            _check_kinds(source, items)
-        calico = has_calico(items)
-        items = select(items, options["select"])
-        services = _services(items, options["allow_empty"])
+            _check_kinds(source, items, services, guards)
+        items = selected
         overlaps = []
         if options["overlaps"] != "ignore":
             overlaps = find_overlaps(read_ranges(items, options["service_cidrs"], options["node_networks"]))
         if overlaps and options["overlaps"] == "fail":
-            raise ClusterFileError(f"{'; '.join(overlaps)}. To continue anyway, set overlaps to warn or ignore")
-        for message in overlaps:
+            guards.refuse("; ".join(overlaps), "To continue anyway, set overlaps to warn or ignore")
+        lost = guards.lost_services(folder, services, max_loss)
+        for message in (*(overlaps if options["overlaps"] == "warn" else ()), *guards.notes):
             display.warning(message)
-        lost = find_lost_services(folder.last_services(), services, max_loss)
         reduced = reduce_objects(items)
-        snapshot = folder.write(compress(source, reduced))
+        snapshot = folder.write(compress(source, with_markers(reduced, read)))
         with file_errors("dest"):
             write_pod_names(beside_snapshot(snapshot.path), pod_names(items), snapshot.sha256)
-        if not self._task.check_mode:
+        if not self._task.check_mode and not options["audit"]:
             folder.accept(services, snapshot.sha256)
         with file_errors("record_changes"):
             changes = start_recorder(C.DEFAULT_LOCAL_TMP, snapshot, options["api"], options["select"], listings) if (
@@ -104,7 +109,7 @@ class ActionModule(ActionBase):
         return {"changed": snapshot.is_new, "source": source, "path": snapshot.path, "sha256": snapshot.sha256,
                 "counts": dict(Counter(item["kind"] for item in reduced)), "services": len(services),
                 "lost_services": {"count": len(lost), "names": lost[:10]}, "overlaps": overlaps, "calico": calico,
-                "changes": changes}
+                "changes": changes, "notes": guards.notes}
 
     def _read(self, options: dict[str, Any], listings: dict[str, Listing]) -> tuple[str, list[Any]]:
         """Return the name of the source and its objects."""
@@ -113,7 +118,10 @@ class ActionModule(ActionBase):
                 if options["api"][name] < 1:
                     raise ClusterFileError(f"api.{name}: {options['api'][name]} is not a positive number")
             warnings: list[str] = []
-            found = read_api(**options["api"], warnings=warnings, listings=listings)
+            # A task that lists the kinds gets only these.
+            has_kinds = check_type_dict(self._task.args["api"]).get("kinds") is not None
+            found = read_api(**options["api"], warnings=warnings, listings=listings, needs_pods=None if has_kinds else (
+                lambda items: options["floating_ips"] or enables_floating_ips(items)))
             for message in warnings:
                 display.warning(message)
             return found
@@ -139,19 +147,18 @@ def _check_objects(source: str, items: list[Any]) -> None:
                                        f"{short_repr(meta[key])} is not a valid {key} of a Kubernetes object")
 
 
-def _check_kinds(source: str, items: list[Any]) -> None:
-    """Check that services would work on the nodes."""
+def _check_kinds(source: str, items: list[Any], services: list[str], guards: Guards) -> None:
+    """Check that services would work on the nodes. ``services``: those that ``select`` has left."""
     missing = missing_kinds(items, PROXY_KINDS)
     if "Service" in missing or "EndpointSlice" in missing:
-        raise ClusterFileError(f"{describe_missing(source, missing, items)}. Without them, no service would work "
-                               "on the nodes. If you want that, set allow_empty: true")
+        guards.refuse(describe_missing(source, missing, items),
+                      "Without them, no service would work on the nodes. If you want that, set allow_empty: true")
+    elif not services:
+        guards.refuse("select: no Service is left", "This snapshot would remove all services from the nodes. If you "
+                                                    "want that, set allow_empty: true")
 
 
-def _services(items: list[Any], allow_empty: bool) -> list[str]:
+def _services(items: list[Any]) -> list[str]:
     """Return namespace and name of all services."""
-    services = [f"{item['metadata'].get('namespace') or 'default'}/{item['metadata']['name']}" for item in items
-                if item["kind"] == "Service"]
-    if not services and not allow_empty:
-        raise ClusterFileError("select: no Service is left. This snapshot would remove all services from the nodes. If "
-                               "you want that, set allow_empty: true")
-    return services
+    return [f"{item['metadata'].get('namespace') or 'default'}/{item['metadata']['name']}" for item in items
+            if item["kind"] == "Service"]

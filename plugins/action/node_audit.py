@@ -16,7 +16,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import FAILED, Finding, verdict_of
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import FAILED, Finding, finding, verdict_of
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import read_file
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
@@ -107,6 +107,9 @@ class ActionModule(ActionBase):
         if given is None:
             results = {name: rewrite_messages(one, replacing_options(roles.names(name))) if one["findings"] else one
                        for name, one in results.items()}
+        # Reports read the findings of the modules.
+        next(iter(results.values()))["findings"] += [finding("suspicious-input", "", note).to_json()
+                                                     for note in arguments["snapshot"].get("notes") or ()]
         findings = dict.fromkeys(Finding.from_json(one) for result in results.values() for one in result["findings"])
         return {"changed": False, "verdict": verdict_of(findings), "findings": [one.to_json() for one in findings],
                 "modules": json.loads(json.dumps(results))}

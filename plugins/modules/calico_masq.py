@@ -35,6 +35,7 @@ options:
     description:
       - Accept input without any pool. By default, the module fails in this case, because the cause is usually a failed
         read, and the run would stop all masquerading.
+      - Also accept a O(cluster) without Nodes or without FelixConfiguration on a node whose rules depend on them.
     type: bool
     default: false
   nat_outgoing_address:

@@ -14,7 +14,8 @@ author:
 description:
   - Reads Kubernetes objects from a file, from the API server or from a list, and writes them to a file for the option
     O(metal.nodenet.kube_nat_chains#module:cluster) of the other modules. The file contains only the fields that the
-    modules read.
+    modules read. It also records the kinds that were read but have no objects, so that the modules can tell them from
+    kinds that were not read.
   - The module fails before any node is changed if the input is incomplete or empty, if many services have disappeared
     since the last snapshot, or if networks of the cluster overlap.
   - It runs on the controller and does not connect to hosts. Use C(run_once), or a play for C(localhost), so that all
@@ -92,8 +93,9 @@ options:
           - If the user has no permission to read V(FelixConfiguration), V(ClusterInformation), V(ConfigMap) or
             V(ServiceCIDR), the module continues with a warning. The same applies to V(IPPool) and
             V(BGPConfiguration), unless the cluster has other objects of Calico.
-          - Add V(Pod) if annotations of pods define floating IPs. All pods are read then, but only pods with this
-            annotation are saved.
+          - If this option is not set, V(Pod) is read too if a FelixConfiguration enables floating IPs, or with
+            O(floating_ips). That needs the verb C(list) for the resource C(pods). Without it, the module warns. Only
+            pods with floating IPs are saved.
           - V(ConfigMap) reads only C(kube-system/kube-proxy), the configuration of kube-proxy.
         type: list
         elements: str
@@ -144,6 +146,17 @@ options:
     description:
       - With O(api), record all later changes of the objects for M(metal.nodenet.node_audit), until Ansible ends.
       - A process on the controller watches the API server for this. Without the right to watch, it repeats the lists.
+    type: bool
+    default: false
+  floating_ips:
+    description:
+      - With O(api), read the Pods for their floating IPs even if no FelixConfiguration enables them.
+    type: bool
+    default: false
+  audit:
+    description:
+      - The snapshot is only for tasks that change nothing. Empty input, lost services and overlaps are then listed in
+        RV(notes) instead of failing the task. Later snapshots are not compared with this one.
     type: bool
     default: false
   allow_empty:
@@ -261,6 +274,11 @@ calico:
   returned: success
   type: bool
   sample: true
+notes:
+  description: With O(audit), the reasons for which the module would have failed without that option.
+  returned: success
+  type: list
+  elements: str
 overlaps:
   description: Networks that overlap but must not.
   returned: success

@@ -48,6 +48,13 @@ options:
         other nodes are ignored.
     type: list
     elements: dict
+  allow_empty:
+    description:
+      - Remove the floating IPs of the node although O(cluster) or O(objects) has no Pod and no WorkloadEndpoint at all.
+        By default, the module fails in this case, because the cause is usually an export without Pods.
+      - It is not needed if the input has Pods and none of them has a floating IP, or if the node has no floating IPs.
+    type: bool
+    default: false
   enabled:
     description:
       - Whether floating IPs are enabled in Felix's configuration. If not, only endpoints of OpenStack get rules, as in
@@ -89,7 +96,7 @@ EXAMPLES = r"""
     objects: "{{ (lookup('ansible.builtin.file', 'files/pods.json') | from_json)['items'] }}"
     node_name: "{{ inventory_hostname }}"
 
-- name: Use the cluster file that all modules can read
+- name: Use the cluster file that all modules can read, exported with the Pods
   metal.nodenet.floating_ip:
     cluster: files/cluster.json
     node_name: "{{ inventory_hostname }}"

@@ -36,6 +36,13 @@ options:
       - BGPConfiguration object, or a list or List of such objects. The module blocks the service addresses of the
         object with the name C(default).
     type: raw
+  allow_empty:
+    description:
+      - Unblock all addresses although O(cluster) or O(bgp_configuration) has no BGPConfiguration. By default, the
+        module fails if the node blocks addresses, because the cause is usually an incomplete export.
+      - Also reset O(action) on a node that rejects packets although O(cluster) has no FelixConfiguration.
+    type: bool
+    default: false
   action:
     description:
       - What to do with the packets. V(disabled) leaves the chain empty.

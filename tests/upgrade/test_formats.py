@@ -18,7 +18,7 @@ from pathlib import Path
 import pytest
 from ansible_collections.metal.nodenet.plugins.action.follow_configuration import configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import finding
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
@@ -88,6 +88,7 @@ def current_formats(folder):
         **proxy_arguments(), **calico_arguments(), "layout": {"choices": ["auto", *PROXY_VERSIONS]}}.items()
         if "choices" in spec)
     found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0] for one in keys(KEPT_FIELDS))
+    found[formats.CLUSTER_SNAPSHOT.name].add(f"marker: {MARKER_KIND}")
     found[formats.RUNTIME_RECORD.name].update(FlowSelector._fields)
     found[formats.FOLLOW_OPTIONS.name].update(configuration(defaultdict(str), defaultdict(str)))
     (folder / "follow").mkdir()
@@ -105,5 +106,8 @@ def current_formats(folder):
 def test_each_format_has_the_keys_of_its_version(tmp_path):
     known = json.loads(Path(__file__).with_name("formats.json").read_text())
     current = current_formats(tmp_path)
+    # This is a list of names for every module, whether or not it is empty in the recording.
+    known, current = (json.loads(json.dumps(one).replace(".explicit: list", ".explicit[]: str"))
+                      for one in (known, current))
     (tmp_path / "formats.json").write_text(json.dumps(current, indent=1) + "\n")
     assert current == {name: known.get(name) for name in current}, f"{tmp_path}/formats.json has the current keys"

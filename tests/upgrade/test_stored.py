@@ -14,6 +14,7 @@ import zipfile
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.filter.read_plan import read_plan
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
 from ansible_collections.metal.nodenet.plugins.modules import floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
@@ -144,7 +145,8 @@ def test_a_guard_that_knows_no_nftables_does_not_allow_that_mode(old):
 def test_a_plan_accepts_only_its_input(old):
     folder = old.fleet.folder
     for number in (2, 3):
-        (folder / "now.json.gz").write_bytes(compress_items(reduce_objects(objects(number)["items"])))
+        items = with_markers(reduce_objects(objects(number)["items"]), ["WorkloadEndpoint"])
+        (folder / "now.json.gz").write_bytes(compress_items(items))
         plan = read_plan(str(folder / ".nodenet/plan.json"), "node1", str(folder / "now.json.gz"))
         assert plan["same_input"] == (number == 3)
     assert SnapshotFolder(str(folder / ".nodenet/snapshots")).last_services() == {"default/web0"}

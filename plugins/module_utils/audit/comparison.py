@@ -17,6 +17,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends impor
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosis import diagnose
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.unread import with_checked_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import MissingKindError
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
@@ -64,6 +66,8 @@ class Comparison(NamedTuple):
         warnings: list[str] = []
         try:
             result = self._compare(node, build or self._build, ipvs or _read_ipvs, warnings)
+        except MissingKindError as error:
+            result = {"changed": False, "not_compared": error.lack}
         except (NetfilterError, ValueError) as error:
             result = {"changed": False, "failed": True, "msg": str(error)}
         return {**result, "warnings": warnings}
@@ -130,7 +134,7 @@ class Comparison(NamedTuple):
                                    "its rules, so they are not compared. Set node_calico_nat: true to manage them, or "
                                    "false to leave them out"))
             return {"changed": False}
-        found = self._detect(context)
+        found = with_checked_kinds(self.module.name, self._detect(context), context)
 
         def carry_out() -> dict[str, Any]:
             if found.params.get("mode") != IPVS:

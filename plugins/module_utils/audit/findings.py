@@ -72,6 +72,7 @@ CODES = {
     "no-endpoints": (NOTE, "Check the selector of the Service, and whether its pods are ready"),
     "default-route": (NOTE, "Check that the gateway has routes to the pods"),
     "uncertain": (NOTE, "Use metal.nodenet.explain with a real connection"),
+    "suspicious-input": (NOTE, "Check the source of the cluster before you plan or apply"),
     "not-recorded": (NOTE, "If healthy nodes differ, report it with the archive of metal.nodenet.collect"),
     "not-diagnosed": (NOTE, "Provide what the message names, or test the services with connections"),
 }

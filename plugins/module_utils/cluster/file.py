@@ -14,6 +14,7 @@ from collections.abc import Iterable, Iterator
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import typed_items
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript import only_documents
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import (
     NO_MEMORY,
@@ -116,8 +117,9 @@ def list_items(path: str, documents: Iterable[Any]) -> list[Any]:
                 part = CLUSTER_SNAPSHOT.read(part, path)
             except StateError as error:
                 raise ClusterFileError(f"cluster: {error}") from None
-            if part.get("items", ()) is None:
-                # Go writes an empty list like this.
+            # Go writes an empty list as null.
+            if part.get("items", ()) in (None, []):
+                listed += markers([part["kind"].removesuffix("List")])
                 continue
             if not isinstance(part.get("items"), list):
                 raise ClusterFileError(f"cluster: {path}: {part['kind']} has no list of items")

@@ -108,15 +108,13 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
     return parse_items(source.path, data, trusted=source.sha256 is not None, warnings=warnings)
 
 
-def read_input_by_kind(source: ClusterFile, objects: Sequence[Any] | None, kinds: Sequence[str],
-                       warnings: list[str]) -> dict[str, list[Any]]:
-    """Return the objects of these kinds by kind; see :func:`read_input`.
+def objects_by_kind(objects: Sequence[Any], kinds: Sequence[str]) -> dict[str, list[Any]]:
+    """Return the objects of these kinds by kind.
 
-    ``objects``: all objects in the file, if the caller has read them. Items that are not Kubernetes objects are added
-    to the first kind: the code that reads it reports them.
+    Items that are not Kubernetes objects are added to the first kind: the code that reads it reports them.
     """
     by_kind: dict[str, list[Any]] = {kind: [] for kind in kinds}
-    for item in read_input(source, warnings) if objects is None else objects:
+    for item in objects:
         kind = item.get("kind") if isinstance(item, dict) else None
         if not isinstance(kind, str):
             by_kind[kinds[0]].append(item)

@@ -13,6 +13,8 @@ FLOATING_IPS_ANNOTATION = "cni.projectcalico.org/floatingIPs"
 #: The key of the ConfigMap kube-system/kube-proxy that has the configuration, as kubeadm and kubespray write it. It is
 #: YAML in the cluster, and JSON in a reduced cluster file.
 PROXY_CONFIG_KEY = "config.conf"
+#: The kind of the items that say that another kind was read and has no objects; see ``kinds.py``.
+MARKER_KIND = "EmptyKind"
 
 _TYPE = {"apiVersion": True, "kind": True}
 

@@ -1,19 +1,36 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds out which kinds of objects an input lacks, and how to export them."""
+"""Tells a kind of objects that was read and is empty from one that was not read, and says how to export it.
+
+A kind was read if the input has an object of it, or a marker: an item of the kind ``EmptyKind`` with its name. Markers
+stand for empty lists of the API, and for kinds of which ``select`` or the reduction has left nothing.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import MARKER_KIND
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 
 #: The kinds that kube-proxy reads. Every cluster has objects of all of them.
 PROXY_KINDS = ("Node", "Service", "EndpointSlice")
 #: The kinds that tell Calico's networks and options.
 CALICO_KINDS = ("IPPool", "BGPConfiguration", "FelixConfiguration", "ClusterInformation")
+#: Each of these kinds is enough to tell the floating IPs.
+WORKLOAD_KINDS = ("Pod", "WorkloadEndpoint")
+_MARKED_KINDS = (*PROXY_KINDS, *CALICO_KINDS, *WORKLOAD_KINDS)
+
+
+class MissingKindError(NetfilterError, ValueError):
+    """The input lacks a kind that a run needs. An audit reports ``lack``, and does not compare the module's rules."""
+
+    def __init__(self, lack: str, consequence: str) -> None:
+        super().__init__(f"{lack}. {consequence}. Set allow_empty: true if you want that")
+        self.lack = lack
 
 
 def missing_kinds(items: Iterable[Any], needed: Sequence[str]) -> list[str]:
@@ -22,8 +39,44 @@ def missing_kinds(items: Iterable[Any], needed: Sequence[str]) -> list[str]:
     return [kind for kind in needed if kind not in found]
 
 
+def kinds_read(items: Iterable[Any]) -> set[str]:
+    """Return the kinds of which there is an object, a marker, or a typed list such as PodList."""
+    kinds = set()
+    for item in items:
+        kind = item.get("kind") if isinstance(item, dict) else None
+        if kind == MARKER_KIND and isinstance(item.get("metadata"), dict):
+            kind = item["metadata"].get("name")
+        if kind == "List" and isinstance(item.get("items"), list):
+            kinds |= kinds_read(item["items"])
+        elif isinstance(kind, str):
+            kinds.add(kind.removesuffix("List"))
+    return kinds
+
+
+def markers(kinds: Iterable[str]) -> list[dict[str, Any]]:
+    """Return the markers for those of the kinds whose absence can stop a module."""
+    return [{"kind": MARKER_KIND, "metadata": {"name": kind}} for kind in sorted(kinds) if kind in _MARKED_KINDS]
+
+
+def with_markers(items: Sequence[Any], read: Iterable[str]) -> list[Any]:
+    """Return the objects with a marker for each kind that was read and has no object, and without other markers."""
+    objects = without_markers(items)
+    return [*objects, *markers(missing_kinds(objects, list(read)))]
+
+
+def without_markers(items: Iterable[Any]) -> list[Any]:
+    """Return the objects of the cluster among the items."""
+    return [item for item in items if not isinstance(item, dict) or item.get("kind") != MARKER_KIND]
+
+
 def describe_missing(source: str, missing: Sequence[str], items: Iterable[Any] = ()) -> str:
     """Return sentences that name the missing kinds, and the command that exports the objects for all modules."""
-    needs_calico = has_calico(items) or any(kind in CALICO_KINDS for kind in missing)
-    resources = ",".join(f"{kind.lower()}s" for kind in (*PROXY_KINDS, *(CALICO_KINDS if needs_calico else ())))
-    return f"{source} contains no {' and no '.join(missing)}. To export all objects: kubectl get {resources} -A -o yaml"
+    workloads = [kind for kind in missing if kind in WORKLOAD_KINDS]
+    needs_calico = workloads or has_calico(items) or any(kind in CALICO_KINDS for kind in missing)
+    resources = ",".join(f"{kind.lower()}s" for kind in (*PROXY_KINDS, *(CALICO_KINDS if needs_calico else ()),
+                                                         *workloads))
+    text = f"{source} contains no {' and no '.join(missing)}. To export all objects: kubectl get {resources} -A -o yaml"
+    if workloads:
+        text += (f". If the API is the source, its option kinds must contain {workloads[0]}, and its user needs the "
+                 f"verb list for the resource {workloads[0].lower()}s")
+    return text

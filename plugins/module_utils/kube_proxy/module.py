@@ -12,6 +12,7 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, node_name_of, read_input
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import (
     PROXY_KINDS,
+    MissingKindError,
     describe_missing,
     missing_kinds,
 )
@@ -147,8 +148,7 @@ def _check_kinds(objects: Sequence[Any], source: ClusterFile | None, allow_empty
     lacks_services = "Service" in missing or (source is not None and "EndpointSlice" in missing)
     text = describe_missing(f"cluster: {source.path}", missing, objects) if source else "services: no Service found"
     if lacks_services and not allow_empty:
-        raise NetfilterError(f"{text}. Without them, no service would work on this node. Set allow_empty: true if you "
-                             "want that")
+        raise MissingKindError(text, "Without them, no service would work on this node")
     if source and missing == ["Node"]:
         return [f"{text}. Without Nodes, zone and addresses of this node are unknown"]
     return []

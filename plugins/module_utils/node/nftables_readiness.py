@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
     read_input,
     with_one_file,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import MissingKindError
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.nftables_mode import nftables_mode
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
@@ -83,4 +84,7 @@ def _check(found: Detection, context: RunContext, warnings: list[str]) -> Iterat
     objects = found.objects if source is None or found.objects is not None else read_input(source, warnings)
     yield from calico_mode(*nftables_mode(context.node, objects or (), node_name_of(found.params["node_name"])))
     check = check_ipvs_node if found.params["mode"] == IPVS else check_node
-    yield from check(found.params, objects or (), context, warnings)
+    try:
+        yield from check(found.params, objects or (), context, warnings)
+    except MissingKindError as error:
+        yield NotChecked("services", error.lack)

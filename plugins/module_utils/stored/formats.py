@@ -20,7 +20,8 @@ FOLLOWED_OBJECTS = Format("followed objects")
 #: Files in /run.
 RUNTIME_RECORD = Format("runtime record")
 #: Snapshots on the controller, and their copies on nodes. Each version only adds kinds and fields.
-CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict], key="nodenet_format")
+#: Version 3 adds the markers of ``cluster/kinds.py``.
+CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict], key="nodenet_format")
 
 # Only on the controller.
 PLAN = Format("plan", [version_1.plan], key="plan_format")

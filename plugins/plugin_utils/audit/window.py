@@ -12,6 +12,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, markers
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, cluster_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -30,7 +31,8 @@ class Window:
     """The states since a moment."""
 
     def __init__(self, snapshot: Sequence[Any], changes: Sequence[LogEntry], start: float) -> None:
-        objects = {key_of(item): item for item in snapshot}
+        # A kind stays known when its last object is deleted.
+        objects = {key_of(item): item for item in (*snapshot, *markers(kinds_read(snapshot)))}
         objects.update((one.key, one.value) for one in changes if one.time < start)
         #: The successive states of the objects with the same owner and kind. See :func:`_group`.
         self._states: dict[tuple[str, str], list[Objects]] = defaultdict(lambda: [{}])

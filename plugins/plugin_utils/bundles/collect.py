@@ -17,7 +17,7 @@ from urllib.parse import quote
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import object_identity
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items, reduce_item
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import Collected, without_secrets
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts import COLLECTED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors, write_private
@@ -65,6 +65,7 @@ def objects_to_collect(snapshot: Sequence[Any], names: Mapping[str, str], others
         yield without_secrets(item)
     known = set(map(object_identity, snapshot))
     for item in (one for one in others if one["kind"] == "Pod" and object_identity(one) not in known):
-        yield {"apiVersion": "v1", "kind": "Pod", **{
+        # An audit of the archive takes its Pods for all Pods, so none may lose its floating IPs.
+        yield reduce_item(item) or {"apiVersion": "v1", "kind": "Pod", **{
             part: {key: value for key, value in (item.get(part) or {}).items() if key in KEPT_FIELDS["Pod"][part]
                    and key != "annotations"} for part in ("metadata", "spec", "status")}}

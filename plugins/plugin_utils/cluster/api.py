@@ -96,16 +96,20 @@ class ListExpired(Exception):
 
 
 def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[str],
-             listings: dict[str, Listing] | None = None, **connection: Any) -> tuple[str, list[Any]]:
+             listings: dict[str, Listing] | None = None, needs_pods: Callable[[list[Any]], bool] | None = None,
+             **connection: Any) -> tuple[str, list[Any]]:
     """Return the URL of the API server and all objects of these kinds.
 
     ``connection`` has the options of kubernetes.core for the connection. A missing permission is an error for some
-    kinds; for the others, a warning is added. ``listings`` receives each list. Raises ``ClusterFileError``.
+    kinds; for the others, a warning is added. ``listings`` receives each list. ``needs_pods`` tells from the other
+    objects whether to read the Pods, too. Raises ``ClusterFileError``.
     """
     items: list[Any] = []
     forbidden: dict[str, str] = {}
     with connected(connection, timeout) as (server, get):
-        for kind in kinds:
+        for kind in dict.fromkeys([*kinds, "Pod"]):
+            if kind not in kinds and not (needs_pods and needs_pods(items)):
+                continue
             try:
                 listing = list_kind(server, get, kind, page_size)
                 items += listing.items
@@ -117,6 +121,9 @@ def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[
         unknown = KINDS[kind].unknown_if_forbidden
         resource = KINDS[kind].paths[0].rpartition("/")[2]
         fix = f"Allow the verb list for the resource {resource}"
+        if kind not in kinds:
+            warnings.append(f"{message}. Floating IPs are enabled, but unknown without the Pods. {fix}")
+            continue
         # Without its pools, service CIDRs or options, Calico's rules would be removed.
         if not unknown or (kind in ("IPPool", "BGPConfiguration", "FelixConfiguration") and has_calico(items)):
             hint = f". If the cluster does not need {kind} objects, remove the kind from the option kinds"

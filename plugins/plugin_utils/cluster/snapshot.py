@@ -98,16 +98,32 @@ class SnapshotFolder:
                     os.unlink(path)
 
 
-def find_lost_services(last: Collection[str], current: Collection[str], max_percent: int) -> list[str]:
-    """Return the services that are missing since the last snapshot, sorted.
+class Guards:
+    """The checks that keep a suspicious input from being written to nodes. For an audit, they only collect notes."""
 
-    Raises ``ClusterFileError`` if they are more than ``max_percent`` of the last services.
-    """
-    lost = sorted(set(last).difference(current))
-    if len(lost) * 100 > max_percent * len(last):
-        names = ", ".join(map(one_line, lost[:_SHOWN]))
-        more = f", … ({len(lost) - _SHOWN} more)" if len(lost) > _SHOWN else ""
-        raise ClusterFileError(f"{len(lost)} of {len(last)} services are missing since the last snapshot: "
-                               f"{names}{more}. If this is expected, increase max_service_loss_percent "
-                               f"({max_percent})")
-    return lost
+    def __init__(self, audit: bool) -> None:
+        self._audit = audit
+        self.notes: list[str] = []
+
+    def refuse(self, problem: str, advice: str) -> None:
+        """Raise ``ClusterFileError``, or add a note."""
+        if not self._audit:
+            raise ClusterFileError(f"{problem}. {advice}")
+        self.notes.append(f"{problem}. Plan and apply refuse this input")
+
+    def lost_services(self, folder: SnapshotFolder, current: Collection[str], max_percent: int) -> list[str]:
+        """Return the services that are missing since the last accepted snapshot, sorted. Refuse too many."""
+        try:
+            last = folder.last_services()
+        except ClusterFileError as error:
+            if not self._audit:
+                raise
+            self.notes.append(str(error))
+            return []
+        lost = sorted(last.difference(current))
+        if len(lost) * 100 > max_percent * len(last):
+            names = ", ".join(map(one_line, lost[:_SHOWN]))
+            more = f", … ({len(lost) - _SHOWN} more)" if len(lost) > _SHOWN else ""
+            self.refuse(f"{len(lost)} of {len(last)} services are missing since the last snapshot: {names}{more}",
+                        f"If this is expected, increase max_service_loss_percent ({max_percent})")
+        return lost

@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
     object_identity,
     read_file,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import MARKER_KIND
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError, check_not_redacted
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
@@ -190,8 +191,8 @@ def _merge(found: Iterable[tuple[str, Any]]) -> Iterator[Any]:
     seen: dict[object, tuple[str, list[Any]]] = {}
     for path, item in found:
         identity = object_identity(item)
-        if identity is None:
-            yield item  # The modules report it.
+        if identity is None or identity[1] == MARKER_KIND:
+            yield item  # The modules report invalid objects.
             continue
         group = identity[0].rpartition("/")[0]
         if identity[1] not in _API_GROUPS or (identity[0] and group not in _API_GROUPS[identity[1]]):

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import (
     Forbidden,
     connected,
@@ -43,4 +44,4 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
                           if one["metadata"]["uid"] not in known]
         except Forbidden as error:
             raise ClusterFileError(f"{error}. Allow the verb list for this resource") from None
-    return items, notes
+    return [*items, *markers(["EndpointSlice"])], notes

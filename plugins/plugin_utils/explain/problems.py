@@ -68,6 +68,9 @@ def find_problem(question: Question, hop: Hop, state: NodeState) -> Problem | No
     if not translated:
         return _untranslated(question, hop)
     step = last_step(end, DNAT)
+    if not question.knows_endpoints:
+        return Problem(UNKNOWN, node, f"the request goes to {target}, but the endpoints of the Service were not read",
+                       "Export the cluster with its EndpointSlices", describe_step(step))
     return Problem(UNKNOWN if end["local"] else FAILS, node,
                    f"the request goes to {target}, which is not an endpoint of the Service",
                    _CHECK_PROXY if _is_of_proxy(step) else _EXCLUDE, describe_step(step))

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import KubernetesObject
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, kinds_read
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
     Cluster,
     Node,
@@ -62,6 +63,8 @@ class Question(NamedTuple):
     pods: Mapping[str, str]
     nodes: Mapping[str, Node]
     notes: Sequence[str]
+    #: False if EndpointSlices were not read.
+    knows_endpoints: bool = True
 
     @property
     def address(self) -> str:
@@ -104,7 +107,11 @@ def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "
         notes.append(f"{source.title} is taken for a host outside the cluster whose packets arrive at {selected.node}. "
                      "nodenet_via selects another node")
     endpoints = cluster.endpoints[selected.family].get(selected.service.key, ())
-    return Question(source, selected, {one.target: one for one in endpoints}, pod_names(slices), cluster.nodes, notes)
+    knows_endpoints = "EndpointSlice" in kinds_read(items)
+    if not knows_endpoints:
+        notes.append(describe_missing("The input", ["EndpointSlice"], items))
+    return Question(source, selected, {one.target: one for one in endpoints}, pod_names(slices), cluster.nodes, notes,
+                    knows_endpoints)
 
 
 def _ports(service: KubernetesObject, cluster: Cluster, asked: str, notes: list[str]) -> list[tuple[str, ServicePort]]:

@@ -10,6 +10,7 @@ import json
 from collections.abc import Mapping
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import without_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_document
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import version_1
@@ -56,7 +57,10 @@ def is_planned_input(plan: Mapping[str, Any], snapshot: str) -> bool:
     planned = plan["snapshot"].get("sha256")
     if not planned or not snapshot:
         return not planned and not snapshot
-    if plan["snapshot"].get("format") == 1:
-        return any(hashlib.sha256(compress_document(one)).hexdigest() == planned
-                   for one in version_1.cluster_snapshots(load_items(snapshot)))
-    return bool(planned == sha256_of(snapshot))
+    version = plan["snapshot"].get("format")
+    if version not in (1, 2):
+        return bool(planned == sha256_of(snapshot))
+    items = without_markers(load_items(snapshot))
+    documents = version_1.cluster_snapshots(items) if version == 1 else [
+        {CLUSTER_SNAPSHOT.key: 2, "apiVersion": "v1", "kind": "List", "items": items}]
+    return any(hashlib.sha256(compress_document(document)).hexdigest() == planned for document in documents)

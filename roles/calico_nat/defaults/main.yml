@@ -5,7 +5,9 @@ calico_nat_service_loop_block: true
 calico_nat_host_ips: true
 calico_nat_masq_allow_empty: false
 calico_nat_masq_hosts: []
+calico_nat_floating_ip_allow_empty: false
 calico_nat_floating_ip_conntrack_cleanup: true
+calico_nat_service_loop_block_allow_empty: false
 calico_nat_service_loop_block_pools: []
 calico_nat_service_loop_block_strict: false
 calico_nat_remote_src: false

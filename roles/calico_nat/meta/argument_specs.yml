@@ -43,6 +43,8 @@ argument_specs:
           - Accept input without any pool. By default, the module fails in this
             case, because the cause is usually a failed read, and the run would
             stop all masquerading.
+          - Also accept a O(calico_nat_cluster) without Nodes or without FelixConfiguration
+            on a node whose rules depend on them.
         type: bool
         default: false
       calico_nat_masq_exclusions:
@@ -526,3 +528,22 @@ argument_specs:
         choices:
           - iptables
           - bpf
+      calico_nat_floating_ip_allow_empty:
+        description:
+          - Remove the floating IPs of the node although O(calico_nat_cluster) or
+            O(calico_nat_floating_ip_objects) has no Pod and no WorkloadEndpoint
+            at all. By default, the module fails in this case, because the cause
+            is usually an export without Pods.
+          - It is not needed if the input has Pods and none of them has a floating
+            IP, or if the node has no floating IPs.
+        type: bool
+        default: false
+      calico_nat_service_loop_block_allow_empty:
+        description:
+          - Unblock all addresses although O(calico_nat_cluster) or O(calico_nat_service_loop_block_bgp_configuration)
+            has no BGPConfiguration. By default, the module fails if the node blocks
+            addresses, because the cause is usually an incomplete export.
+          - Also reset O(calico_nat_service_loop_block_action) on a node that rejects
+            packets although O(calico_nat_cluster) has no FelixConfiguration.
+        type: bool
+        default: false

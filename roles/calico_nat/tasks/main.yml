@@ -44,6 +44,7 @@
          else calico_nat_cluster | default(omit, true) }}
     remote_src: "{{ calico_nat_remote_src }}"
     expect_plan: "{{ calico_nat_expect_plans.floating_ip | default(omit) }}"
+    allow_empty: "{{ calico_nat_floating_ip_allow_empty }}"
     conntrack_cleanup: "{{ calico_nat_floating_ip_conntrack_cleanup }}"
     dataplane: "{{ calico_nat_floating_ip_dataplane | default(calico_nat_dataplane) | default(omit) }}"
     enabled: "{{ calico_nat_floating_ip_enabled | default(omit) }}"
@@ -64,6 +65,7 @@
     remote_src: "{{ calico_nat_remote_src }}"
     expect_plan: "{{ calico_nat_expect_plans.service_loop_block | default(omit) }}"
     action: "{{ calico_nat_service_loop_block_action | default(omit) }}"
+    allow_empty: "{{ calico_nat_service_loop_block_allow_empty }}"
     bgp_configuration: "{{ calico_nat_service_loop_block_bgp_configuration | default(omit) }}"
     cidrs: "{{ calico_nat_service_loop_block_cidrs | default(omit) }}"
     dataplane: "{{ calico_nat_dataplane | default(omit) }}"

@@ -28,6 +28,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import
     METADATA_PORT,
     POOLS_ONLY,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import (
+    has_rule,
+    options_set_by_task,
+    refuse_lost_options,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import (
     NEWEST,
     calico_version,
@@ -69,18 +74,23 @@ def detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
     is_enabled = found["enabled"].value if "enabled" in found else params.get("enabled")
     if "enabled" in found and not is_enabled and on_node and (params["takeover"] or not felix):
         found["enabled"] = _keep_floating_ips(found["enabled"], context, earlier, warnings)
+    explicit = ["enabled"] if is_enabled else []
+    if file:
+        refuse_lost_options(params, context, objects or (), [
+            name for name, setting in found.items() if setting.source == "default" and name not in earlier.explicit])
+        explicit += options_set_by_task(params)
     values = {name: setting.value for name, setting in found.items()}
     return Detection({**params, "node_name": node_name, **values},
                      {name: setting._asdict() for name, setting in found.items()}, warnings, objects=objects,
-                     explicit=["enabled"] if is_enabled else [])
+                     explicit=explicit)
 
 
 def _keep_floating_ips(disabled: Setting, context: RunContext, earlier: EarlierRuns, warnings: list[str]) -> Setting:
     """Keep floating IPs enabled on a node that already has them, until a task sets ``enabled``."""
     if earlier.params.get("enabled"):
         source = "last-applied configuration"
-    elif "enabled" not in earlier.explicit and not earlier.params and disabled.source == "default" and any(
-            f"\n-A {FIP_DNAT} " in one.dump.text for one in context.rules()):
+    elif "enabled" not in earlier.explicit and not earlier.params and disabled.source == "default" and has_rule(
+            context, FIP_DNAT):
         source = "rules on the node"
     else:
         return disabled

@@ -11,7 +11,7 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import FieldReader, KubernetesObject
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.parameters import PARAMETERS
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.parameters import OPTIONS, PARAMETERS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.selector import selects
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import check_calico_api
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
@@ -125,6 +125,13 @@ def of_cluster(objects: Sequence[Any], node_name: str, warnings: list[str]) -> I
             if found.setdefault(key, source) != source:
                 raise item.error("metadata.name", item.name, "occurs twice with different content")
     yield from (found[key] for key in wanted if key in found)
+
+
+def enables_floating_ips(objects: Iterable[Any]) -> bool:
+    """Return whether a FelixConfiguration enables floating IPs, for any node. Raises ``ObjectError``."""
+    sources = [Source("", _values(KubernetesObject("FelixConfiguration", raw, [], namespaced=False)))
+               for raw in objects if _kind_and_name(raw)[0] == "FelixConfiguration"]
+    return any(Configuration([source], []).read(OPTIONS["enabled"]).value for source in sources)
 
 
 def _selected_configuration(objects: Iterable[Any], node_name: str, warnings: list[str]) -> str:

@@ -13,8 +13,10 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
     ClusterFile,
     node_name_of,
-    read_input_by_kind,
+    objects_by_kind,
+    read_input,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import WORKLOAD_KINDS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
     absent_state,
@@ -26,7 +28,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.o
     read_mappings,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import FIP_SNAT
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import FloatingIPOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import refuse_loss
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
@@ -43,13 +47,15 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunCon
     endpoints = params["objects"]
     cluster = ClusterFile.from_params(params)
     if cluster:
-        by_kind = read_input_by_kind(cluster, objects, ("WorkloadEndpoint", "Pod"), warnings)
-        endpoints = list(chain.from_iterable(by_kind.values()))
+        objects = read_input(cluster, warnings) if objects is None else objects
+        endpoints = list(chain.from_iterable(objects_by_kind(objects, ("WorkloadEndpoint", "Pod")).values()))
     if endpoints:
         node_name = node_name_of(params["node_name"])
         floating_ips, object_warnings = read_endpoints(endpoints, node_name)
     else:
         floating_ips, object_warnings = read_mappings(params["mappings"] or ())
+    if cluster or endpoints:
+        _refuse_loss(params, (objects or ()) if cluster else endpoints, context)
 
     def desired(family: str, random_fully: bool) -> tuple[DesiredState, list[str]]:
         return desired_state(floating_ips, replace(options, random_fully=random_fully), family)
@@ -57,6 +63,13 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunCon
     provider = state_provider(context.node, params["families"], desired, lambda family: absent_state(family, options),
                               [*warnings, *object_warnings])
     return provider._replace(stale_flows=stale_flows) if params["conntrack_cleanup"] else provider
+
+
+def _refuse_loss(params: dict[str, Any], objects: Sequence[Any], context: RunContext) -> None:
+    # If floating IPs are disabled, only the virtual machines of OpenStack have any.
+    if params["enabled"] or params["metadata_address"]:
+        refuse_loss(params, context, "objects", objects, WORKLOAD_KINDS if params["enabled"] else ("WorkloadEndpoint",),
+                    (FIP_SNAT, ""), "This run would remove all floating IPs of this node")
 
 
 FLOATING_IP = ModuleDefinition("floating_ip", ("nat",), build, absent_state, detect=detect)

@@ -9,18 +9,31 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, read_input_by_kind
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
+    ClusterFile,
+    objects_by_kind,
+    read_input,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import (
+    MissingKindError,
+    describe_missing,
+    kinds_read,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import as_member
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.chains import absent_state, desired_state
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.objects import read_hosts
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import POOLS_AND_HOSTS, MasqueradeOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import refuse_loss
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, DesiredState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
+
+_NO_MASQUERADING = "This run would stop all masquerading"
 
 
 def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
@@ -33,13 +46,17 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunCon
     pool_objects, host_objects, source = params["pools"] or [], params["hosts"], "pools: the list is empty"
     cluster = ClusterFile.from_params(params)
     if cluster:
-        found = read_input_by_kind(cluster, objects, ("IPPool", "Node"), warnings)
+        objects = read_input(cluster, warnings) if objects is None else objects
+        found = objects_by_kind(objects, ("IPPool", "Node"))
         pool_objects, source = found["IPPool"], describe_missing(f"cluster: {cluster.path}", ["IPPool"])
-        if options.exclusions == POOLS_AND_HOSTS:
-            host_objects = host_objects or found["Node"]
+        if options.exclusions == POOLS_AND_HOSTS and not host_objects:
+            host_objects = found["Node"]
+            _refuse_loss_of_hosts(params, objects, context)
     if not pool_objects and not params["allow_empty"] and params["state"] in ("present", "rendered"):
-        raise ValueError(f"{source}. This run would stop all masquerading. Set allow_empty: true if you want that")
+        raise MissingKindError(source, _NO_MASQUERADING)
     pools, pool_warnings = read_pools(pool_objects)
+    if not pools:
+        refuse_loss(params, context, "pools", (), ("IPPool",), (names.NAT_OUTGOING, ""), _NO_MASQUERADING)
     hosts, host_warnings = read_hosts(host_objects)
     external, external_warnings = read_hosts(params["external_nodes"] or (), "external_nodes")
 
@@ -50,6 +67,16 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunCon
 
     return state_provider(context.node, params["families"], desired, lambda family: absent_state(family, options),
                           [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools)
+
+
+def _refuse_loss_of_hosts(params: dict[str, Any], objects: Sequence[Any], context: RunContext) -> None:
+    if params["state"] != "present" or "Node" in kinds_read(objects):
+        return
+    external = set(map(as_member, read_hosts(params["external_nodes"] or (), "external_nodes")[0]))
+    sets = context.node.sets([names.set_name(family, names.ALL_HOSTS) for family in context.families()])
+    if any(hosts.members - external for hosts in sets.values()):
+        refuse_loss(params, context, "hosts", objects, ("Node",), (names.NAT_OUTGOING, names.ALL_HOSTS),
+                    "This run would masquerade packets to the other nodes")
 
 
 CALICO_MASQ = ModuleDefinition("calico_masq", ("nat",), build, absent_state, detect=detect)

@@ -8,13 +8,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, read_input_by_kind
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
+    ClusterFile,
+    objects_by_kind,
+    read_input,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import network_of
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import ServiceLoopOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import CIDR_BLOCK
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import DISABLED, ServiceLoopOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.chains import (
     absent_state,
     desired_state,
@@ -23,6 +27,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.
     read_bgp_configuration,
     read_cidrs,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import refuse_loss
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
@@ -40,18 +45,18 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunCon
     pool_objects = [{"cidr": one} if isinstance(one, str) else one for one in params["pools"]]
     cluster = ClusterFile.from_params(params)
     if cluster:
-        found = read_input_by_kind(cluster, objects, ("BGPConfiguration", "IPPool"), warnings)
+        objects = read_input(cluster, warnings) if objects is None else objects
+        found = objects_by_kind(objects, ("BGPConfiguration", "IPPool"))
         configurations = found["BGPConfiguration"]
         pool_objects += found["IPPool"]
-        if not configurations and not pool_objects:
-            missing = describe_missing(f"cluster: {cluster.path}", ["BGPConfiguration", "IPPool"])
-            raise ValueError(f"{missing}. This run would remove all rules of this module. If you want that, set state: "
-                             "absent")
     if configurations is None:
         cidrs, cidr_warnings = read_cidrs(params["cidrs"] or ())
     else:
-        cidrs, cidr_warnings = read_bgp_configuration(
-            configurations if isinstance(configurations, list) else [configurations])
+        configurations = configurations if isinstance(configurations, list) else [configurations]
+        cidrs, cidr_warnings = read_bgp_configuration(configurations)
+        if (cluster or configurations) and options.action != DISABLED and not options.bpf:
+            refuse_loss(params, context, "bgp_configuration", (objects or ()) if cluster else configurations,
+                        ("BGPConfiguration",), (CIDR_BLOCK, ""), "This run would stop blocking service addresses")
     pools, pool_warnings = read_pools(pool_objects)
     pool_networks = [pool.network for pool in pools]
     addresses = context.node.addresses()

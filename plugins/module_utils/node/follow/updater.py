@@ -12,6 +12,7 @@ from itertools import chain
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import node_name_of
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
     health_check_addresses,
     provider_for,
@@ -90,7 +91,7 @@ class ModuleUpdater:
         ``compare``: read all rules from the kernel, instead of relying on what the last update has left.
         """
         started = time.monotonic()
-        needed = ({kind: objects.get(kind, {}) for kind in KINDS[self._module]}
+        needed = ({kind: objects[kind] for kind in KINDS[self._module] if kind in objects}
                   if objects is not None and follows_cluster(configuration) else None)
         new_input = configuration, needed, local_addresses()
         if not compare and self._input == new_input:
@@ -138,7 +139,7 @@ class ModuleUpdater:
             for namespace, items in by_namespace.items():
                 namespaces.setdefault(namespace, []).extend(items)
         if self._module != KUBE_PROXY:
-            return MODULES[self._module].build(params, list(chain.from_iterable(namespaces.values())), context)
+            return MODULES[self._module].build(params, [*chain(*namespaces.values()), *markers(objects)], context)
         self._memo.start_round()
         cluster = read_namespaces(namespaces, PROXY_VERSIONS[params["layout"]], self._memo)
         self._health_checks = (health_checks(cluster, node_name_of(params["node_name"])),

@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.overlaps imp
     read_ranges,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import title
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import find_lost_services
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import Guards, SnapshotFolder
 
 
 def pool(name: str, cidr: Any) -> dict[str, Any]:
@@ -101,11 +101,13 @@ def test_messages_about_ten_thousand_nodes_are_limited() -> None:
     assert len(found(*(pool(f"p{number}", "10.0.0.0/8") for number in range(10000)))) == 21
 
 
-def test_control_characters_in_names_are_escaped() -> None:
+def test_control_characters_in_names_are_escaped(tmp_path) -> None:
     evil = "a\x1b[2J\nb"
     [text] = found(pool(evil, "10.96.0.0/16"), services("10.96.0.0/12"))
     assert text.isprintable()
+    folder = SnapshotFolder(str(tmp_path / "snapshots"))
+    folder.accept([f"default/{evil}"], "")
     with pytest.raises(ClusterFileError) as error:
-        find_lost_services([f"default/{evil}"], [], 0)
+        Guards(audit=False).lost_services(folder, [], 0)
     assert str(error.value).isprintable()
     assert title({"kind": "Service", "metadata": {"name": evil}}).isprintable()
