@@ -1,6 +1,11 @@
 ---
 minor_changes:
   - >-
+    kube_nat_chains, calico_masq, floating_ip, service_loop_block - warnings name probable mistakes in inline data and
+    in cluster files that were written by hand, and suggest a correction. Examples are misspelled keys, an EndpointSlice
+    that matches no Service or port, and an address of the node as a floating IP.
+  - kube_nat_chains - the documentation lists the fields of inline Services and EndpointSlices, and has an example.
+  - >-
     cluster_snapshot - with the API as the source, Pods are read if floating IPs are enabled, unless ``kinds`` is set.
     This needs the verb ``list`` for the resource ``pods``. The new option ``floating_ips`` reads them in any case.
   - >-

@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
     missing_kinds,
     with_markers,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import enables_floating_ips
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
@@ -83,6 +84,9 @@ class ActionModule(ActionBase):
         listings: dict[str, Listing] = {}
         source, items = self._read(options, listings)
         _check_objects(source, items)
+        if not listings:
+            for message in find_mistakes(items):
+                display.warning(f"{source}: {message}")
         guards, calico, read = Guards(options["audit"]), has_calico(items), {*kinds_read(items), *listings}
         selected = select(items, options["select"])
         services = _services(selected)
@@ -126,6 +130,8 @@ class ActionModule(ActionBase):
                 display.warning(message)
             return found
         if options.get("objects") is not None:
+            for message in mistyped_kinds("objects", options["objects"]):
+                display.warning(message)
             return "objects", options["objects"]
         paths = find_on_controller(self, "file", options["file"])
         return ", ".join(paths), load_cluster(paths)

@@ -49,11 +49,35 @@ options:
     description:
       - Service objects. Use this option and O(endpoint_slices) instead of O(cluster) if a task defines the objects
         itself.
+      - They have the form that C(kubectl get -o yaml) prints, as in the first example. C(apiVersion) and C(kind) can be
+        left out. Other fields than the following are ignored, with a warning if they look misspelled.
+      - C(metadata.name) is required. C(metadata.namespace) is V(default) by default.
+      - C(spec.clusterIP) is the address of the service. Without it, the Service gets no rules. A dual-stack Service
+        also has C(spec.clusterIPs) and C(spec.ipFamilies).
+      - C(spec.ports) is a list. Each port has the number C(port), and can have C(name), C(protocol) (V(TCP) by default,
+        V(UDP) or V(SCTP)) and C(nodePort). C(targetPort) is not used, because the EndpointSlice has the port of the
+        pods.
+      - C(spec.type) is V(ClusterIP) by default, V(NodePort), V(LoadBalancer) or V(ExternalName).
+      - C(spec.externalIPs) and C(status.loadBalancer.ingress[].ip) are further addresses of the service.
+        C(spec.loadBalancerSourceRanges) limits the clients of the latter.
+      - C(spec.internalTrafficPolicy) and C(spec.externalTrafficPolicy) are V(Cluster) by default, or V(Local) to use
+        only endpoints on this node. A load balancer can then have a C(spec.healthCheckNodePort).
+      - C(spec.sessionAffinity) is V(None) by default, or V(ClientIP) to keep a client on one endpoint for
+        C(spec.sessionAffinityConfig.clientIP.timeoutSeconds) (10800 by default).
     type: list
     elements: dict
   endpoint_slices:
     description:
-      - EndpointSlice objects of the O(services).
+      - EndpointSlice objects, which list the pods of the O(services). A service port without endpoints rejects
+        connections.
+      - C(metadata.name) is required. C(metadata.namespace) must be that of the Service, and the label
+        C(kubernetes.io/service-name) in C(metadata.labels) must have its name.
+      - C(addressType) is V(IPv4) or V(IPv6), and is required.
+      - C(ports) is a list. In each, C(name) and C(protocol) must be those of a port of the Service, and C(port) is the
+        port of the pods. If the port of the Service has no name, C(name) must be an empty string.
+      - C(endpoints) is a list with one item for each pod. C(addresses) is a list with the address of the pod.
+        C(nodeName) is its node, which the traffic policy V(Local) needs. C(conditions) can have C(ready), C(serving)
+        and C(terminating), and by default the pod is ready. C(hints) can have C(forZones) and C(forNodes).
     type: list
     elements: dict
   node_name:
@@ -197,6 +221,29 @@ options:
 """
 
 EXAMPLES = r"""
+- name: Send connections to 10.96.0.80:80 and to the node port 30080 to two pods
+  metal.nodenet.kube_nat_chains:
+    services:
+      - metadata: {namespace: default, name: web}
+        spec:
+          type: NodePort
+          clusterIP: 10.96.0.80
+          ports:
+            - {name: http, protocol: TCP, port: 80, nodePort: 30080}
+    endpoint_slices:
+      - metadata:
+          namespace: default
+          name: web-1
+          labels: {kubernetes.io/service-name: web}
+        addressType: IPv4
+        ports:
+          - {name: http, protocol: TCP, port: 8080}
+        endpoints:
+          - addresses: [10.244.1.5]
+          - addresses: [10.244.2.7]
+    detect_local:
+      cidrs: [10.244.0.0/16]
+
 - name: Compare the rules of a running kube-proxy with the cluster
   metal.nodenet.kube_nat_chains:
     cluster: files/cluster.json

@@ -12,6 +12,7 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.misspellings import meant_key
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 
 #: How deep Lists can be nested in Lists.
@@ -77,7 +78,9 @@ class FieldReader:
         """Raise an error for keys that are not in ``known``."""
         for key in self.raw:
             if key not in known:
-                raise self.error(format_name(key), self.raw[key], f"is not allowed. Allowed keys: {', '.join(known)}")
+                meant = meant_key(key, tuple(known)) if isinstance(key, str) else ""
+                raise self.error(format_name(key), self.raw[key], f"is not allowed. Allowed keys: {', '.join(known)}"
+                                 + (f". Did you mean {meant}?" if meant else ""))
 
     def mapping(self, parent: Mapping[str, Any], key: str, field: str) -> dict[str, Any]:
         """Return a mapping; empty if it is missing or null."""

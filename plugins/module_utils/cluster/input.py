@@ -19,6 +19,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError, parse_items, read_file
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
     APPLIED,
@@ -105,7 +106,11 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
         _check_hash(source.path, data, source.sha256)
         if source.state_dir is not None:
             _keep_copy(StateDir(source.state_dir), source.path, source.sha256, data, warnings)
-    return parse_items(source.path, data, trusted=source.sha256 is not None, warnings=warnings)
+    items = parse_items(source.path, data, trusted=source.sha256 is not None, warnings=warnings)
+    # The controller has checked a file that it has sent, and an earlier run has checked a copy in the cache.
+    if source.sha256 is None and not _sha256(os.path.basename(source.path).removesuffix(CACHE_SUFFIX)):
+        warnings += [*mistyped_kinds("cluster", items), *find_mistakes(items)]
+    return items
 
 
 def objects_by_kind(objects: Sequence[Any], kinds: Sequence[str]) -> dict[str, list[Any]]:

@@ -10,6 +10,8 @@ from typing import Any
 
 #: The annotation for floating IPs of a Pod. Modules ignore Pods without it.
 FLOATING_IPS_ANNOTATION = "cni.projectcalico.org/floatingIPs"
+#: The label of an EndpointSlice that names its Service.
+SERVICE_LABEL = "kubernetes.io/service-name"
 #: The key of the ConfigMap kube-system/kube-proxy that has the configuration, as kubeadm and kubespray write it. It is
 #: YAML in the cluster, and JSON in a reduced cluster file.
 PROXY_CONFIG_KEY = "config.conf"

@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
     describe_missing,
     missing_kinds,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import AUTO, detect
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.old_options import observed_changes
@@ -70,10 +71,13 @@ def cluster_for(params: Mapping[str, Any], objects: Sequence[Any] | None, warnin
     if source is None:
         objects = [*_of_kind("Service", "services", params["services"] or ()),
                    *_of_kind("EndpointSlice", "endpoint_slices", params["endpoint_slices"] or ())]
+        warnings += find_mistakes(objects)
     elif objects is None:
         objects = read_input(source, warnings)
     cluster = read_cluster(objects, PROXY_VERSIONS[params["layout"]])
     warnings += _check_kinds(objects, source, params["allow_empty"])
+    if source is None and params["endpoint_slices"] is None and any(cluster.ports.values()):
+        warnings.append("endpoint_slices is not set, so all services reject connections. Set it to [] if you want that")
     return cluster
 
 

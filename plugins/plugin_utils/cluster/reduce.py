@@ -13,9 +13,11 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 import yaml
+from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import PROXY_CONFIG_KEY
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import (
     compress_items,
     is_proxy_config,
@@ -99,6 +101,8 @@ def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> 
     log(f"nodenet: reducing {source}")
     with no_garbage_collection():
         items = load_cluster(sources)
+        for warning in find_mistakes(items):
+            Display().warning(f"cluster: {source}: {warning}")
         data = compress(f"cluster: {source}", with_markers(reduce_objects(items), kinds_read(items)))
     write_private(target, data)
     sha256 = hashlib.sha256(data).hexdigest()

@@ -9,8 +9,6 @@ import os
 import re
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from difflib import get_close_matches
-from functools import lru_cache
 from typing import Any
 
 from ansible.errors import AnsibleError
@@ -24,9 +22,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
     read_file,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import MARKER_KIND
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import meant_kind, mistyped_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError, check_not_redacted
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import (
     Member,
     files_below,
@@ -53,7 +51,6 @@ _kinds_in = re.compile(rb"kind[\"']?\s*:\s*[\"']?(\w+?)(?:List)?\b").findall
 _begins_like_objects = re.compile(rb"(?:\s|#[^\n]*\n)*(?:[{\[]|---|(?:- )?(?:apiVersion|kind|items|metadata):)").match
 #: Older versions of troubleshoot.sh write no kinds.
 _resource = re.compile(r"/cluster-resources/(node|service|pod)s[/.]").search
-_KINDS_BY_LOWER = {kind.lower(): kind for kind in KINDS}
 _SHOWN = 10
 
 
@@ -111,7 +108,7 @@ def find_files(paths: Iterable[str]) -> list[str]:
 def _of_source(path: str, warnings: list[str]) -> Iterable[tuple[str, Any]]:
     if not has_members(path):
         items = load_items(path, warnings)
-        warnings += _mistyped(path, items)
+        warnings += mistyped_kinds(f"cluster: {path}", items)
         return ((path, item) for item in items)
     members = members_of(path)
     if not any(one.part for one in members):
@@ -125,7 +122,7 @@ def _of_members(members: Sequence[Member], warnings: list[str]) -> Iterator[tupl
         items = _load_member(one, warnings)
         if items is None and not one.bundle:
             skipped.append(one.file.title)
-        warnings += _mistyped(one.file.title, items or ())
+        warnings += mistyped_kinds(f"cluster: {one.file.title}", items or ())
         yield from ((one.file.title, item) for item in items or ())
     if skipped:
         more = f" and {len(skipped) - _SHOWN} more" if len(skipped) > _SHOWN else ""
@@ -149,7 +146,7 @@ def _load_member(member: Member, warnings: list[str]) -> list[Any] | None:
         warnings.append(f"{error}. The file is skipped")
         return None
     resource = _resource(title)
-    if not resource and (not any(_meant_kind(one.decode()) for one in set(_kinds_in(data)))
+    if not resource and (not any(meant_kind(one.decode()) for one in set(_kinds_in(data)))
                          or (is_text and not _begins_like_objects(data))):
         return None
     try:
@@ -172,18 +169,6 @@ def _is_other(part: Any) -> bool:
         return "groupVersion" in part
     items = part["items"] if isinstance(part.get("items"), list) else [part]
     return all(isinstance(one, dict) and isinstance(one.get("spec"), dict) and "names" in one["spec"] for one in items)
-
-
-@lru_cache(maxsize=1000)
-def _meant_kind(kind: str) -> str:
-    """Return the known kind that has this name or nearly so; empty if there is none."""
-    return "".join(_KINDS_BY_LOWER[one] for one in get_close_matches(kind[:50].lower(), _KINDS_BY_LOWER, 1, 0.85))
-
-
-def _mistyped(title: str, items: Iterable[Any]) -> list[str]:
-    kinds = {item["kind"] for item in items if isinstance(item, dict) and isinstance(item.get("kind"), str)}
-    return [f"cluster: {title}: objects of the kind {short_repr(kind)} are skipped. Did you mean {_meant_kind(kind)}?"
-            for kind in sorted(kinds - KINDS.keys()) if _meant_kind(kind)]
 
 
 def _merge(found: Iterable[tuple[str, Any]]) -> Iterator[Any]:

@@ -92,7 +92,20 @@ argument_specs:
             default: cluster_cidr
       kube_nat_endpoint_slices:
         description:
-          - EndpointSlice objects of the O(kube_nat_services).
+          - EndpointSlice objects, which list the pods of the O(kube_nat_services).
+            A service port without endpoints rejects connections.
+          - C(metadata.name) is required. C(metadata.namespace) must be that of
+            the Service, and the label C(kubernetes.io/service-name) in C(metadata.labels)
+            must have its name.
+          - C(addressType) is V(IPv4) or V(IPv6), and is required.
+          - C(ports) is a list. In each, C(name) and C(protocol) must be those of
+            a port of the Service, and C(port) is the port of the pods. If the port
+            of the Service has no name, C(name) must be an empty string.
+          - C(endpoints) is a list with one item for each pod. C(addresses) is a
+            list with the address of the pod. C(nodeName) is its node, which the
+            traffic policy V(Local) needs. C(conditions) can have C(ready), C(serving)
+            and C(terminating), and by default the pod is ready. C(hints) can have
+            C(forZones) and C(forNodes).
         type: list
         elements: dict
       kube_nat_foreign_mark_mask:
@@ -182,6 +195,29 @@ argument_specs:
         description:
           - Service objects. Use this option and O(kube_nat_endpoint_slices) instead
             of O(kube_nat_cluster) if a task defines the objects itself.
+          - They have the form that C(kubectl get -o yaml) prints, as in the first
+            example. C(apiVersion) and C(kind) can be left out. Other fields than
+            the following are ignored, with a warning if they look misspelled.
+          - C(metadata.name) is required. C(metadata.namespace) is V(default) by
+            default.
+          - C(spec.clusterIP) is the address of the service. Without it, the Service
+            gets no rules. A dual-stack Service also has C(spec.clusterIPs) and
+            C(spec.ipFamilies).
+          - C(spec.ports) is a list. Each port has the number C(port), and can have
+            C(name), C(protocol) (V(TCP) by default, V(UDP) or V(SCTP)) and C(nodePort).
+            C(targetPort) is not used, because the EndpointSlice has the port of
+            the pods.
+          - C(spec.type) is V(ClusterIP) by default, V(NodePort), V(LoadBalancer)
+            or V(ExternalName).
+          - C(spec.externalIPs) and C(status.loadBalancer.ingress[].ip) are further
+            addresses of the service. C(spec.loadBalancerSourceRanges) limits the
+            clients of the latter.
+          - C(spec.internalTrafficPolicy) and C(spec.externalTrafficPolicy) are
+            V(Cluster) by default, or V(Local) to use only endpoints on this node.
+            A load balancer can then have a C(spec.healthCheckNodePort).
+          - C(spec.sessionAffinity) is V(None) by default, or V(ClientIP) to keep
+            a client on one endpoint for C(spec.sessionAffinityConfig.clientIP.timeoutSeconds)
+            (10800 by default).
         type: list
         elements: dict
       kube_nat_tcp_be_liberal:

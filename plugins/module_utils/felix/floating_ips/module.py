@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
     read_input,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import WORKLOAD_KINDS
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import inline_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
     absent_state,
@@ -24,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.c
     stale_flows,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.objects import (
+    node_address_warnings,
     read_endpoints,
     read_mappings,
 )
@@ -56,6 +58,8 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunCon
         floating_ips, object_warnings = read_mappings(params["mappings"] or ())
     if cluster or endpoints:
         _refuse_loss(params, (objects or ()) if cluster else endpoints, context)
+    warnings += [*inline_mistakes("objects", params["objects"] or ()),
+                 *node_address_warnings(floating_ips, context.node.addresses())]
 
     def desired(family: str, random_fully: bool) -> tuple[DesiredState, list[str]]:
         return desired_state(floating_ips, replace(options, random_fully=random_fully), family)

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import (
@@ -16,13 +16,20 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields impor
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import read_address, read_objects
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Address, parse_address
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
+    Address,
+    parse_address,
+    parse_network,
+)
 
 _POD_IPS = "cni.projectcalico.org/podIPs"
 _POD_IP = "cni.projectcalico.org/podIP"
 _AWS_POD_IPS = "vpc.amazonaws.com/pod-ips"
 _FINISHED = ("Failed", "Succeeded", "Completed")
 _OPENSTACK = "openstack"
+_PRIVATE_NETWORKS = [parse_network(text) for text in (
+    "10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7")]
 _FLOATING_IPS = f"metadata.annotations[{FLOATING_IPS_ANNOTATION}]"
 
 
@@ -50,6 +57,11 @@ def read_mappings(raws: Iterable[object]) -> tuple[list[FloatingIP], list[str]]:
         external = read_address(item, "external", raw.get("external"))
         internal = read_address(item, "internal", raw.get("internal"))
         _check_family(item, "external", external, internal)
+        if external == internal:
+            item.warn("external", external.text, "is the same as internal. It must be the address that clients use")
+        elif _is_private(external) and not _is_private(internal):
+            item.warn("external", external.text, f"is a private address, and internal ({internal.text}) is not. Are "
+                      "they swapped? internal is the address of the pod")
         found.append(FloatingIP(external, internal, item.text(raw, "endpoint", "endpoint") or place))
     return found, warnings
 
@@ -66,6 +78,17 @@ def read_endpoints(raws: Iterable[object], node_name: str) -> tuple[list[Floatin
     for item in read_objects("objects", raws, ("WorkloadEndpoint", "Pod"), warnings, namespaced=True):
         found += _of_endpoint(item, node_name) if item.kind == "WorkloadEndpoint" else _of_pod(item, node_name)
     return found, list(dict.fromkeys(warnings))
+
+
+def node_address_warnings(floating_ips: Iterable[FloatingIP], addresses: Collection[str]) -> list[str]:
+    """Return a warning for each floating IP that is one of the node's addresses."""
+    return [f"{one_line(floating.endpoint)}: external: {floating.external.text!r} is an address of this node. All new "
+            f"connections to it, also SSH, go to {floating.internal.text}. Use an address that the node does not need"
+            for floating in floating_ips if floating.external.text in addresses]
+
+
+def _is_private(address: Address) -> bool:
+    return any(network.contains(address) for network in _PRIVATE_NETWORKS)
 
 
 def _check_family(item: FieldReader, field: str, external: Address, internal: Address) -> None:

@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
     describe_missing,
     kinds_read,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import inline_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import as_member
@@ -58,6 +59,10 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunCon
     if not pools:
         refuse_loss(params, context, "pools", (), ("IPPool",), (names.NAT_OUTGOING, ""), _NO_MASQUERADING)
     hosts, host_warnings = read_hosts(host_objects)
+    warnings += [*inline_mistakes("pools", params["pools"] or ()), *inline_mistakes("hosts", params["hosts"])]
+    if pools and all(raw.keys() == {"cidr"} for raw in pool_objects):
+        warnings.append("pools[0]: masquerade is not set in any pool, so nothing is masqueraded. Did you mean "
+                        "masquerade: true?")
     external, external_warnings = read_hosts(params["external_nodes"] or (), "external_nodes")
 
     def desired(family: str, random_fully: bool) -> tuple[DesiredState, list[str]]:

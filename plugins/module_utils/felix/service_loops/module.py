@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
     objects_by_kind,
     read_input,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import inline_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import network_of
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
@@ -54,10 +55,13 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunCon
     else:
         configurations = configurations if isinstance(configurations, list) else [configurations]
         cidrs, cidr_warnings = read_bgp_configuration(configurations)
+        if not cluster:
+            warnings += inline_mistakes("bgp_configuration", configurations)
         if (cluster or configurations) and options.action != DISABLED and not options.bpf:
             refuse_loss(params, context, "bgp_configuration", (objects or ()) if cluster else configurations,
                         ("BGPConfiguration",), (CIDR_BLOCK, ""), "This run would stop blocking service addresses")
     pools, pool_warnings = read_pools(pool_objects)
+    warnings += inline_mistakes("pools", params["pools"])
     pool_networks = [pool.network for pool in pools]
     addresses = context.node.addresses()
     node_networks = [network_of(parse_address(address)) for address in addresses]

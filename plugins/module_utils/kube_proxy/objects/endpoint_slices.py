@@ -8,12 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import SERVICE_LABEL
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.fields import ProxyObject
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePortName
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-
-_SERVICE_LABEL = "kubernetes.io/service-name"
 
 _FAMILIES = {"IPv4": IPV4, "IPv6": IPV6}
 _NO_HINTS: frozenset[str] = frozenset()
@@ -56,7 +55,7 @@ def read_slice(item: ProxyObject, version: ProxyVersion) -> dict[str, dict[Servi
     The result is empty for slices that kube-proxy ignores: those without a Service, with an excluded label, or of type
     FQDN. Raises :class:`ObjectError`.
     """
-    service = item.text(item.labels, _SERVICE_LABEL, f"metadata.labels[{_SERVICE_LABEL}]")
+    service = item.text(item.labels, SERVICE_LABEL, f"metadata.labels[{SERVICE_LABEL}]")
     if not service or not version.excluded_slice_labels.isdisjoint(item.labels):
         return {}
     family = _FAMILIES.get(item.text(item.raw, "addressType", "addressType"))
