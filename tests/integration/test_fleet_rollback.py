@@ -124,7 +124,7 @@ def test_ctrl_c_and_the_next_operator_learn_about_the_guard(site):
                           stderr=subprocess.STDOUT, text=True, env={**os.environ, "ANSIBLE_PIPELINING": "1"},
                           preexec_fn=lambda: signal.signal(signal.SIGINT, signal.SIG_DFL)) as playbook:
         try:
-            wait_until((fleet.folder / "probing").exists, "the probe runs", 200)
+            wait_until(lambda: (fleet.folder / "probing").exists() or playbook.poll() is not None, "the probe runs")
         finally:
             playbook.send_signal(signal.SIGINT)
             (fleet.folder / "end").touch()

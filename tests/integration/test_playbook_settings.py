@@ -13,7 +13,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import
 from support.fleet import TOP
 from support.playbooks import run_playbook
 
-PLAYBOOKS = sorted(path.stem for path in (TOP / "playbooks").glob("*.yml") if path.stem != "demo_inventory")
+#: Those that run on nodes.
+PLAYBOOKS = sorted({path.stem for path in (TOP / "playbooks").glob("*.yml")} - {"demo_inventory", "molecule_init"})
 GROUPS = {"all": ["node1", "node2"], "workers": ["node1"], "masters": ["node2"], "spare": []}
 
 
@@ -59,6 +60,13 @@ def test_each_part_of_a_pattern_must_match(pattern, limit, problem):
 @pytest.mark.parametrize("name", [name for name in PLAYBOOKS if name != "demo"])
 def test_a_mistyped_pattern_stops_every_playbook(folder, name):
     run_playbook(folder, f"metal.nodenet.{name}", nodenet_hosts="workrs").failed("nodenet_hosts: 'workrs'")
+
+
+@pytest.mark.slow
+def test_an_imported_playbook_takes_the_pattern_from_its_variables(folder):
+    (folder / "own.yml").write_text(yaml.safe_dump([
+        {"ansible.builtin.import_playbook": "metal.nodenet.remove", "vars": {"nodenet_hosts": "masters"}}]))
+    assert run_playbook(folder, "own.yml").count("unreachable") == {"node2": 1}
 
 
 @pytest.mark.slow
