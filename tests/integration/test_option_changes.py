@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import service_loop_block
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet
@@ -13,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_page
 from support.builders import endpoint_slice, service
 from support.node import node
+from support.programs import kube_proxy
 from support.reports import record
 
 CLUSTER = {"layout": "1.37", "detect_local": {"cidrs": ["10.244.0.0/16"]}, "node_name": "node1", "families": ["ipv4"],
@@ -97,3 +100,13 @@ def test_rules_of_ipvs_mode_and_of_two_modes_are_named(host):
     host.load("ipv4", "*nat\n:KUBE-SERVICES - [0:0]\n:KUBE-NODE-PORT - [0:0]\n"
                       "-A KUBE-SERVICES -m addrtype --dst-type LOCAL -j KUBE-NODE-PORT\nCOMMIT\n")
     assert planned(host, **CLUSTER, mode="iptables") == [("mode", "ipvs and nftables", "iptables")]
+
+
+@pytest.mark.slow
+def test_a_kube_proxy_that_is_replaced_tells_its_options(host, tmp_path):
+    configuration = {"ClusterCIDR": "10.244.0.0/16", "NodePortAddresses": ["192.0.2.0/24"]}
+    pages = {"/configz": json.dumps({"kubeproxy.config.k8s.io": configuration}), "/proxyMode": "iptables",
+             "/metrics": 'kubernetes_build_info{git_version="v1.30.5",minor="30"} 1\n'}
+    with kube_proxy(host, tmp_path, pages):
+        assert planned(host, **CLUSTER, takeover=True, nodeport_addresses=[]) == [
+            ("layout", "1.30", "1.37"), ("nodeport_addresses", ["192.0.2.0/24"], [])]
