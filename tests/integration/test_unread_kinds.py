@@ -16,10 +16,15 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     calico_masq,
     floating_ip,
     kube_nat_chains,
+    nftables_readiness,
     node_audit,
     service_loop_block,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.collect import objects_to_collect
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_files
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
 from support.agent import Agent
 from support.api_server import TOKEN, api_server
 from support.builders import endpoint_slice, kubernetes_node, service
@@ -83,7 +88,7 @@ def audit(node, module, options):
 @pytest.mark.parametrize(("module", "kind"), [
     (floating_ip, "Pod"), *(pytest.param(*case, marks=pytest.mark.slow) for case in (
         (service_loop_block, "BGPConfiguration"), (service_loop_block, "FelixConfiguration"), (calico_masq, "Node"),
-        (calico_masq, "FelixConfiguration")))])
+        (calico_masq, "FelixConfiguration"), (floating_ip, "FelixConfiguration")))])
 def test_rules_stay_if_their_kind_was_not_read(kube_node, sent, module, kind):
     write(kube_node, module, **sent(OBJECTS))
     before, lacking = everything(kube_node), sent(without(kind))
@@ -133,7 +138,7 @@ def test_inline_objects_of_other_kinds_remove_nothing(kube_node, module, option,
 @pytest.mark.slow
 def test_an_option_that_a_task_no_longer_sets_is_reset(kube_node, sent):
     options = sent(without("FelixConfiguration"))
-    write(kube_node, service_loop_block, action="reject", **options)
+    write(kube_node, service_loop_block, action="reject", cidrs=["10.96.0.0/12"], state_dir=options["state_dir"])
     write(kube_node, service_loop_block, **options)
     assert rules(kube_node, "filter", "cali-cidr-block")[0].endswith("-j DROP")
 
@@ -152,6 +157,30 @@ def test_the_agent_removes_floating_ips_only_if_it_has_read_pods(kube_node, sent
         assert rules(kube_node, "nat", "cali-fip-dnat")
         api.delete("Pod", "default", "mail")
         running.wait(lambda: not rules(kube_node, "nat", "cali-fip-dnat"))
+
+
+def test_pods_that_may_not_be_read_are_a_warning_that_names_the_right():
+    warnings, listings = [], {}
+    with api_server({"/api/v1/nodes": ("v1", "Node", []), "/api/v1/pods": ("v1", "Pod", [])}) as server:
+        server.faults["/api/v1/pods"] = [403]
+        read_api(["Node"], 10, 5, warnings, listings, lambda _items: True, host=server.host, api_key=TOKEN)
+    assert list(listings) == ["Node"] and "Allow the verb list for the resource pods" in warnings[0]
+
+
+def test_an_archive_keeps_the_floating_ips_of_pods_that_were_read_for_explain():
+    [collected] = objects_to_collect([], {}, [pod(FLOATING)])
+    assert collected["metadata"]["annotations"] == FLOATING
+
+
+def test_explain_knows_that_endpoints_were_not_read():
+    question = look_up(parse_names("node-1", "default/web"), without("EndpointSlice"), "cluster_ip")
+    assert not question.knows_endpoints and "contains no EndpointSlice" in question.notes[-1]
+
+
+def test_readiness_names_what_it_could_not_check(nft_node, sent):
+    options = {name: value for name, value in sent(without("Service")).items() if name != "families"}
+    result = nft_node.run_module(nftables_readiness, options)
+    assert not result["ready"] and "contains no Service" in result["not_checked"][-1]["reason"]
 
 
 @pytest.mark.slow

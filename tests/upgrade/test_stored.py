@@ -196,7 +196,8 @@ def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept)
     old.guard("confirmed", "run-3")
     if not remember:
         shutil.rmtree(old.agent.folder)
-    content = {"kind": "List", "items": [one for one in objects(3)["items"] if one["kind"] != "FelixConfiguration"]}
+    content = {"kind": "List", "items": [{**one, "spec": {}} if one["kind"] == "FelixConfiguration" else one
+                                         for one in objects(3)["items"]]}
     for _run in range(2):
         warnings = str(old.module(content, module=floating_ip, remember=remember)["warnings"])
         assert ("203.0.113.200" in old.node.save("ipv4")) == kept

@@ -22,6 +22,7 @@ _SIGNS_OF_OPTIONS = {
     "nat_port_range": (names.NAT_OUTGOING, " -p tcp "),
     "interface_filter": (names.NAT_OUTGOING, " -o "),
     "exclusions": (names.NAT_OUTGOING, names.ALL_HOSTS),
+    "enabled": (names.FIP_SNAT, ""),
     "metadata_address": (names.PREROUTING, " -j DNAT "),
     "action": (names.CIDR_BLOCK, " -j REJECT"),
 }
@@ -53,9 +54,9 @@ def refuse_lost_options(params: Mapping[str, Any], context: RunContext, objects:
     for option in defaulted:
         if option in _SIGNS_OF_OPTIONS:
             refuse_loss(params, context, "cluster", objects, ("FelixConfiguration",), _SIGNS_OF_OPTIONS[option],
-                        f"The rules of this node have another {option} than the default, and this run would reset it")
+                        f"The rules of this node need the option {option}, and this run would reset it to its default")
 
 
 def options_set_by_task(params: Mapping[str, Any]) -> list[str]:
     """Return the options that a later task resets by leaving them out, although the node's rules show them."""
-    return [option for option in _SIGNS_OF_OPTIONS if params.get(option) is not None]
+    return [option for option in _SIGNS_OF_OPTIONS if option != "enabled" and params.get(option) is not None]

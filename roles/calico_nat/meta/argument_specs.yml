@@ -534,6 +534,9 @@ argument_specs:
             O(calico_nat_floating_ip_objects) has no Pod and no WorkloadEndpoint
             at all. By default, the module fails in this case, because the cause
             is usually an export without Pods.
+          - It is also needed if the node would lose floating IPs because O(calico_nat_cluster)
+            has no FelixConfiguration that could enable them, and O(calico_nat_floating_ip_enabled)
+            is not set.
           - It is not needed if the input has Pods and none of them has a floating
             IP, or if the node has no floating IPs.
         type: bool

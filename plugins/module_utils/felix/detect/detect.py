@@ -74,11 +74,12 @@ def detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
     is_enabled = found["enabled"].value if "enabled" in found else params.get("enabled")
     if "enabled" in found and not is_enabled and on_node and (params["takeover"] or not felix):
         found["enabled"] = _keep_floating_ips(found["enabled"], context, earlier, warnings)
-    explicit = ["enabled"] if is_enabled else []
+    explicit = [*(["enabled"] if is_enabled else ()), *options_set_by_task(params)]
     if file:
+        # An option that a task has set may be reset. But ``enabled`` is also explicit if an object has set it.
         refuse_lost_options(params, context, objects or (), [
-            name for name, setting in found.items() if setting.source == "default" and name not in earlier.explicit])
-        explicit += options_set_by_task(params)
+            name for name, setting in found.items()
+            if setting.source == "default" and (name == "enabled" or name not in earlier.explicit)])
     values = {name: setting.value for name, setting in found.items()}
     return Detection({**params, "node_name": node_name, **values},
                      {name: setting._asdict() for name, setting in found.items()}, warnings, objects=objects,
