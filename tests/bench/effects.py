@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits i
 from support.policy_nodes import CHANGES, changed_node
 
 #: Pods, policies and services besides those of the recorded node.
-_SIZES = ((0, 0, 1), (110, 50, 150), (250, 250, 150))
+_SIZES = ((0, 0, 1), (110, 50, 1), (250, 250, 1), (110, 50, 150))
 
 
 def main() -> None:

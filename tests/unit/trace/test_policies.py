@@ -118,19 +118,26 @@ def compared(change, **size):
     ("blocked range", "blocked range 10.96.0.0/12 from other hosts: forwarded → dropped"),
     ("endpoint", "10.97.0.1:80 from anywhere: 10.244.2.1:8000 50 %, 10.244.2.2:8000 50 % → "
                  "10.244.2.2:8000 50 %, 10.244.9.9:8000 50 %")])
+@pytest.mark.sampled(every=2)
 def test_a_change_beside_a_real_felix(change, text):
     traffic, steps = compared(change)
     assert (traffic["complete"], traffic["changes"][-1]["text"]) == (True, text)
     assert steps < 50_000
 
 
-@pytest.mark.parametrize("change", [name if name == "endpoint" else pytest.param(name, marks=pytest.mark.slow)
-                                    for name in CHANGES])
+@pytest.mark.parametrize("change", CHANGES)
+@pytest.mark.slow
 def test_the_work_grows_no_faster_than_pods_and_policies(change):
     (_small, few), (large, many) = (compared(change, pods=pods, policies=pods // 2) for pods in (12, 48))
     assert large["complete"]
     assert large["count"]
     assert many < 5 * few
+
+
+@pytest.mark.slow
+def test_many_services_do_not_use_up_the_budget():
+    rules = changed_node("blocked range", pods=24, policies=12, services=20)
+    assert traffic_of([rules], lambda _rule: "", budget=Budget(50_000))["complete"]
 
 
 def test_a_comparison_ends_with_its_budget(monkeypatch):

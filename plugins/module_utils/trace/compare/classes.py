@@ -13,6 +13,7 @@ from typing import NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.diagrams import ANSWERS, Diagrams, Node
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
+    DESTINATION,
     IN_INTERFACE,
     OUT_INTERFACE,
     Branch,
@@ -93,10 +94,11 @@ def changed_classes(diagrams: Diagrams, sent: Packets, before: Sequence[End],
     changes = diagrams.convert(numbered, all_shares, {IN_INTERFACE, OUT_INTERFACE, *diagrams.conditions} - assumed)
     for fates, number in numbers.items():
         for values, _value in diagrams.paths(diagrams.convert(partial(_has, number), changes)):
-            who = PacketClass(Packets(*(values.get(position, ANY) for position in range(len(sent)))), frozenset(
-                (text, values[text] == ANSWERS[True]) for text in assumed if text in values))
+            packets = Packets(*(intersect(values.get(position, ANY), field) for position, field in enumerate(sent)))
+            who = PacketClass(packets, frozenset((text, values[text] == ANSWERS[True])
+                                                 for text in assumed if text in values))
             old_shares, new_shares = (_shares(who, fate) for fate in fates)
-            if old_shares != new_shares:
+            if all(packets) and old_shares != new_shares:
                 yield who, old_shares, new_shares
 
 
@@ -109,7 +111,10 @@ def _share_diagrams(diagrams: Diagrams, sent: Packets, ends: Sequence[End]) -> d
     parts: dict[Outcome, list[Node]] = {}
     for (_verdict, branch), outcome in zip(ends, _outcomes(sent, ends)):
         answers = [(text, ANSWERS[answer]) for text, answer in branch.assumptions]
-        box = diagrams.box([*enumerate(branch.variables), *answers], branch.share)
+        # Without a single destination, the diagrams of many destinations are equal, and are computed only once.
+        fields = [(position, values) for position, values in enumerate(branch.variables)
+                  if position != DESTINATION or only(sent.destination) is None]
+        box = diagrams.box([*fields, *answers], branch.share)
         parts.setdefault(outcome, []).append(diagrams.multiply(box, branch.within or diagrams.one))
     return {outcome: diagrams.add(nodes) for outcome, nodes in parts.items()}
 

@@ -42,7 +42,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 MOST_DESTINATIONS = 200
 #: The budget of a comparison. It grows with each address that compared packets arrive at, because work in proportion to
 #: the number of endpoints is expected.
-MOST_STEPS, _STEPS_PER_RECEIVER = 1_000_000, 500
+MOST_STEPS, _STEPS_PER_RECEIVER = 1_000_000, 3_000
 #: Each assumption doubles the classes of packets.
 _MOST_ASSUMPTIONS = 8
 _NEW = single(STATES["NEW"])

@@ -87,10 +87,12 @@ class Summaries:
                 else group[0] for group in groups.values()]
 
     def _join(self, branches: Sequence[Branch]) -> Branch:
-        within = self.diagrams.add([self.diagrams.multiply(
-            self.diagrams.box((position, branch.packets[position]) for position in _JOINED),
-            branch.within or self.diagrams.one) for branch in branches])
         packets = Packets(*(union(set(values)) for values in zip(*(branch.packets for branch in branches))))
+        differing = [position for position in _JOINED
+                     if any(branch.packets[position] != packets[position] for branch in branches)]
+        within = self.diagrams.add([self.diagrams.multiply(
+            self.diagrams.box((position, branch.packets[position]) for position in differing),
+            branch.within or self.diagrams.one) for branch in branches])
         return branches[0]._replace(packets=packets, within=within)
 
     def is_empty(self, branch: Branch) -> bool:

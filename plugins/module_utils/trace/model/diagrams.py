@@ -69,6 +69,7 @@ class Diagrams:
         self._variables: list[Variable] = list(_ORDER)
         self._nodes: WeakValueDictionary[object, Node] = WeakValueDictionary()
         self._results: dict[object, Node] = {}
+        self._starts: dict[Node, list[list[int]]] = {}
         self.zero, self.one = self.constant(0), self.constant(1)
 
     def constant(self, value: Hashable) -> Node:
@@ -150,7 +151,8 @@ class Diagrams:
 
         It does not depend on a field with a single value or interface, and is ``zero`` if it is 0 for all the packets.
         """
-        ordered = [values[position] for position in _ORDER]
+        # Many packets differ only in values that the diagram treats equally. They share one result.
+        ordered = [_widened(values[position], starts) for position, starts in zip(_ORDER, self._starts_in(root))]
         #: For each set of levels, what the results depend on; empty if nothing is known about these fields.
         known: dict[int, tuple[tuple[int, Ranges], ...]] = {}
 
@@ -169,6 +171,21 @@ class Diagrams:
             return result
 
         return visit(root)
+
+    def _starts_in(self, root: Node) -> list[list[int]]:
+        """Return for each field the values at which any node begins an interval, and the end of all values."""
+        if root not in self._starts:
+            starts: list[set[int]] = [set(ANY) for _position in _ORDER]
+            seen, waiting = {root}, [root]
+            while waiting:
+                node = waiting.pop()
+                if node.level < len(_ORDER):
+                    self._budget.spend(1)
+                    starts[node.level].update(node.starts)
+                    waiting += set(node.children) - seen
+                    seen.update(node.children)
+            self._starts[root] = list(map(sorted, starts))
+        return self._starts[root]
 
     def is_zero(self, root: Node, values: Sequence[Ranges]) -> bool:
         """Return whether the function is 0 for all packets with these fields."""
@@ -232,6 +249,12 @@ def _children_at(node: Node, level: int, starts: Sequence[int]) -> Sequence[Node
     if len(starts) == len(node.starts):
         return node.children
     return [node.children[bisect_right(node.starts, start) - 1] for start in starts]
+
+
+def _widened(values: Ranges, starts: Sequence[int]) -> Ranges:
+    """Return all intervals between the ``starts`` that have any of the values."""
+    return union((starts[bisect_right(starts, first) - 1], starts[bisect_left(starts, end)])
+                 for first, end in intervals(values))
 
 
 def _children_in(node: Node, values: Ranges) -> Iterable[Node]:
