@@ -52,6 +52,7 @@ def add_native_rules(one: Node) -> list[str]:
     return native_rules(one)
 
 
+@pytest.mark.slow
 def test_a_module_writes_and_removes_its_rules_beside_native_ones(nft_node: Node) -> None:
     nft_node.module(**INLINE)
     native = add_native_rules(nft_node)
@@ -77,6 +78,7 @@ def test_native_jumps_to_owned_chains_stay(nft_node: Node) -> None:
     assert native_rules(nft_node) == native
 
 
+@pytest.mark.slow
 def test_only_the_agent_replaces_an_owned_chain_that_cannot_be_restored(nft_agent: Agent) -> None:
     one = nft_agent.node
     apply_cluster(nft_agent, CLUSTER)
