@@ -169,6 +169,12 @@ def test_a_rule_for_an_outgoing_interface_does_not_double_the_shares():
     assert [*change.before.values(), *change.after.values()] == [1, 1]
 
 
+def test_connections_of_a_node_whose_addresses_are_unknown():
+    before, after = (RuleSet(IPV4, {"filter": Table({"OUTPUT": rules}, {})}, Addresses.of(IPV4, {}))
+                     for rules in ([], ["-d 10.96.0.1/32 -j DROP"]))
+    assert [change.from_node for change in compare_traffic(before, after).changes] == [True]
+
+
 @pytest.mark.parametrize(("chain", "old", "new", "texts"), [
     ("cali-cidr-block", ["-d 10.96.0.0/12 -j DROP"], ["-d 10.96.0.0/16 -j DROP"],
      ["blocked range 10.96.0.0/12 except 10.96.0.0/16 from other hosts: dropped → forwarded"]),

@@ -30,6 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
     Packets,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
     complement,
     intersect,
     single,
@@ -46,6 +47,8 @@ MOST_STEPS, _STEPS_PER_RECEIVER = 1_000_000, 3_000
 #: Each assumption doubles the classes of packets.
 _MOST_ASSUMPTIONS = 8
 _NEW = single(STATES["NEW"])
+#: The source of a node whose addresses are not known, as in saved rules. No rule names it.
+_UNKNOWN_ADDRESS = single(ANY[1] - 1)
 
 
 class TrafficChange(NamedTuple):
@@ -127,7 +130,7 @@ def _sent_packets(rules: RuleSet, destination: Destination, from_node: bool) -> 
     loopback = network_ranges("127.0.0.0/8" if rules.family == IPV4 else "::1")
     sources = {complement(loopback): complement(rules.local)}
     if from_node:
-        sources = {loopback: loopback, complement(loopback): subtract(rules.local, loopback)}
+        sources = {loopback: loopback, complement(loopback): subtract(rules.local, loopback) or _UNKNOWN_ADDRESS}
     single_hosts = subtract(destination.addresses, subtract(rules.received, rules.local))
     for addresses, source in sources.items():
         found = intersect(single_hosts, addresses)
