@@ -71,7 +71,7 @@ def current_formats(folder):
     with node() as one:
         # Only a run without changes is certain to be cached.
         for _run in range(2):
-            one.module(services=[service()], state_dir=str(folder / "state/other"))
+            one.module(services=[service()], endpoint_slices=[], state_dir=str(folder / "state/other"))
     audit = Audit({"node1": Verdict("1.36", (finding("stale", "kube_nat_chains", "stale", ["default/web"]),))})
     (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
     save_last_run(str(folder / ".nodenet"), "run-3", "node1")
