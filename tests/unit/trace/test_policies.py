@@ -175,6 +175,14 @@ def test_connections_of_a_node_whose_addresses_are_unknown():
     assert [change.from_node for change in compare_traffic(before, after).changes] == [True]
 
 
+def test_service_ports_with_the_same_endpoint_stay_apart():
+    rules = [f"-d 10.96.0.1/32 -p {name} -m {name} --dport 53 -j DNAT --to-destination 10.0.0.5:53"
+             for name in ("tcp", "udp")]
+    before, after = (RuleSet(IPV4, {"nat": Table({"PREROUTING": jumps, "services": rules}, {})}, _NODE)
+                     for jumps in (["-j services"], []))
+    assert [change.who.packets.protocol for change in compare_traffic(before, after).changes] == [single(6), single(17)]
+
+
 @pytest.mark.parametrize(("chain", "old", "new", "texts"), [
     ("cali-cidr-block", ["-d 10.96.0.0/12 -j DROP"], ["-d 10.96.0.0/16 -j DROP"],
      ["blocked range 10.96.0.0/12 except 10.96.0.0/16 from other hosts: dropped → forwarded"]),

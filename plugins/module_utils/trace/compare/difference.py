@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator
+from itertools import chain
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
@@ -33,6 +34,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     ANY,
     complement,
     intersect,
+    intervals,
     single,
     subtract,
     union,
@@ -46,6 +48,7 @@ MOST_DESTINATIONS = 200
 MOST_STEPS, _STEPS_PER_RECEIVER = 1_000_000, 3_000
 #: Each assumption doubles the classes of packets.
 _MOST_ASSUMPTIONS = 8
+_MOST_SERVICE_PORTS = 32
 _NEW = single(STATES["NEW"])
 #: The source of a node whose addresses are not known, as in saved rules. No rule names it.
 _UNKNOWN_ADDRESS = single(ANY[1] - 1)
@@ -121,7 +124,19 @@ def _compare(before: RuleSet, after: RuleSet, destination: Destination, from_nod
             raise NetfilterError(f"packets meet more than {_MOST_ASSUMPTIONS} conditions that cannot be evaluated, "
                                  f"such as {min(most)[0]}")
         for who, old_shares, new_shares in changed_classes(summaries.diagrams, packets, old, new):
-            yield TrafficChange(destination.rule, from_node, who, old_shares, new_shares)
+            is_translated = any(outcome.address for outcome in (*old_shares, *new_shares))
+            for part in _by_service_port(who) if is_translated else [who]:
+                yield TrafficChange(destination.rule, from_node, part, old_shares, new_shares)
+
+
+def _by_service_port(who: PacketClass) -> list[PacketClass]:
+    """Divide a class by protocol and port, if it has few of them. Each may belong to another service port."""
+    parts = [who]
+    for position in (PROTOCOL, DESTINATION_PORT):
+        numbers = [range(first, end) for first, end in intervals(who.packets[position])]
+        if sum(part.stop - part.start for part in numbers) <= _MOST_SERVICE_PORTS:
+            parts = [part.restrict(position, single(number)) for part in parts for number in chain(*numbers)]
+    return parts
 
 
 def _sent_packets(rules: RuleSet, destination: Destination, from_node: bool) -> Iterator[Packets]:
