@@ -220,3 +220,13 @@ def test_an_audit_notes_the_guards_and_leaves_them_in_force(kube_node, tmp_path)
     assert sorted("3 of 13 services are missing" in note for note in notes) == [False, True]
     assert "3 of 13 services are missing" in run.stdout
     fleet.playbook("plan").failed("3 of 13 services are missing")
+
+
+@pytest.mark.slow
+def test_an_audit_fails_if_its_export_lets_it_compare_no_node(kube_node, tmp_path):
+    fleet = Fleet(tmp_path, {"node1": kube_node}, nodenet_cluster_file="cluster.json", node_calico_nat=False,
+                  node_name="node1")
+    fleet.write("cluster.json", {"kind": "List", "items": [{"apiVersion": "v1", "kind": "Node",
+                                                            "metadata": {"name": "node1"}}]})
+    fleet.playbook("verify").failed("Not compared: node1")
+    assert "<failure" in (tmp_path / ".nodenet/verify.xml").read_text()

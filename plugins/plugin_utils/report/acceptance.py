@@ -70,6 +70,15 @@ def audit_fails_on(fail_on: Collection[str]) -> set[str]:
     return {BROKEN, DIFFERS, FAILED} if set(fail_on) == {CHANGES} else set(fail_on) - {CHANGES}
 
 
+def for_input(fail_on: set[str], audit: Audit) -> set[str]:
+    """Return the verdicts that fail this audit. If a suspicious input let it check no node, that counts as failed."""
+    codes = [{finding.code for finding in verdict.findings} for verdict in audit.hosts.values()]
+    if FAILED in fail_on and all("not-compared" in host for host in codes) and any(
+            "suspicious-input" in host for host in codes):
+        return fail_on | {NOT_COMPARED}
+    return fail_on
+
+
 def plan_fails_on(fail_on: Collection[str]) -> set[str]:
     """Return what fails a plan besides errors. A list without ``changes`` is meant for audits only."""
     return {CHANGES, NOT_COMPARED}.intersection(fail_on) if CHANGES in fail_on else set()
