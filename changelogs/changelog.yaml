@@ -178,12 +178,123 @@ releases:
         - First build, persistence - if another early build installed its agent on
           a node whose files have the key ``witnesses``, run the role ``persistence``
           now. That agent restores nothing after a reboot.
+        - playbooks - if you split a job with ``--limit``, and a slice may have no
+          host of ``nodenet_hosts``, set ``nodenet_slice=true``. Slices of AWX need
+          no change.
+        - rollback - changes nothing if the newest run is already rolled back, or
+          is unknown because a node is unreachable. Name a run in ``nodenet_rollback_run``,
+          or set it to ``last_per_node`` to undo the last change of each node, as
+          before.
+      bugfixes:
+        - A comment with a slash in a foreign or edited rule is no longer taken for
+          the name of a Service, and options that a comment mentions no longer select
+          UDP flows for deletion.
+        - A plan that affects more than 200 destinations no longer reads as ``No change
+          for traffic`` if the first 200 do not change. Ranges of addresses are compared
+          before single ones.
+        - A rule that ``nft`` has added to a table of iptables, such as ``ip filter``,
+          no longer stops the modules, rollbacks, follow, the healer and the restore
+          after a reboot. They read the table chain by chain, keep the rule, and warn.
+        - On a node with Felix's policy chains, the effects of a plan took minutes,
+          and the time grew with each pair of pods. They now take seconds.
+        - Shares of connections from the node itself no longer add up to more than
+          100 % beside a rule in OUTPUT that names an interface.
+        - The Molecule scenarios run in the installed collection, where they matched
+          no host and succeeded. A scenario now fails if it lacks a step, a playbook,
+          a host or a check. They no longer need the collection ``containers.podman``.
+        - The page draws the whole path to a failure in red, also in an audit, and
+          also if connections are no longer translated or masqueraded.
+        - apply - fail on a node that has the desired rules only under the armed guard
+          of another run. Before, it was reported as unchanged, and then rolled back.
+        - floating_ip - input without Pods no longer removes all floating IPs. The
+          module refuses, unless the new option ``allow_empty`` is set. A node without
+          floating IPs is not refused.
+        - follow - when kube-proxy starts, also after ``kubeadm upgrade``, the service
+          closes the health check node ports and the ports 10256 and 10249, and opens
+          them again when kube-proxy has ended. Before, a ``healthCheckNodePort``
+          stayed closed after the return to kube-proxy until a Service changed. The
+          documented steps now remove the node selector.
+        - follow, the healer and the restore after a reboot keep writing to the iptables
+          backend of the last apply, and warn, if the other backend has ``KUBE-``
+          or ``cali-`` chains. Modules accept such chains if they are empty and unused.
+        - plan - control characters and Markdown in comments and in the names of chains,
+          objects and hosts stay text in ``plan.md``. Control characters are also
+          escaped in the error messages of modules.
+        - plan - warns about a node on which a module has nothing to compare, for
+          example in IPVS mode.
+        - playbooks - always use the strategy ``linear``. With ``free``, apply went
+          on after a failed batch, and verify reported healthy nodes as failed.
+        - playbooks - fail if a part of ``nodenet_hosts`` matches nothing, if ``--limit``
+          leaves none of its hosts, or if the inventory is empty. Before, such a run
+          could succeed without doing anything.
+        - playbooks - print tables to standard error if the stdout callback is not
+          one for people, so that the output of ``ansible.posix.json`` is valid JSON.
+        - rollback - undo one run, by default the newest on any node, and only on
+          the nodes that it has changed. Before, each node undid its own last change.
+          After a window that had stopped halfway, the nodes that it had not reached
+          therefore lost the window before it. The table shows the run and its time
+          for each node.
+        - service_loop_block, calico_masq, floating_ip - input without BGPConfiguration,
+          Nodes, IPPools or FelixConfiguration no longer removes or resets the rules
+          that come from them. The modules refuse, unless ``allow_empty`` is set.
+        - verify, collect - a module whose kinds of objects were not read is ``not
+          compared``. explain no longer takes missing EndpointSlices for a Service
+          without endpoints.
+        - verify, collect, nftables_readiness - lost Services, an empty cluster and
+          overlapping networks are notes (``suspicious-input``) instead of errors.
+          These playbooks no longer change the Services that the next plan or apply
+          is compared with. ``cluster_snapshot`` has the option ``audit`` for this.
+        - verify, merge_reports, collect, plan - a run that stops early no longer
+          leaves the report of the run before it. The first task removes these files,
+          including ``plan.json``.
       minor_changes:
+        - Effects of Calico's rules name pools, floating IPs and blocked ranges, such
+          as ``pods of the pool default to the outside``. Each entry of ``traffic.changes``
+          has the new key ``subject``.
+        - 'The comparison of traffic has a budget of steps. If it cannot finish, ``traffic``
+          has the changes that were found, ``complete: false`` and the reason in ``unfinished``.
+          The diff, the table, Markdown and the page say so, an audit has the finding
+          ``traffic-unknown``, and ``refuse`` refuses the plan.'
+        - The new playbook ``molecule_init`` copies a Molecule scenario into your
+          repository. It applies your variables to containers with the names and addresses
+          of your nodes, and tests your Services, masquerading, floating IPs and blocked
+          ranges with real packets. See ``docs/molecule.md``.
+        - apply, rollback - after Ctrl-C, a lost node or a conflict with another run,
+          print the guards that are armed, their deadlines, and the commands that
+          roll back or confirm. The messages of the modules have a command, too.
+        - cluster_snapshot - snapshots have format 3, which records the kinds that
+          were read and have no objects. Older snapshots and plans stay valid.
+        - cluster_snapshot - with the API as the source, Pods are read if floating
+          IPs are enabled, unless ``kinds`` is set. This needs the verb ``list`` for
+          the resource ``pods``. The new option ``floating_ips`` reads them in any
+          case.
+        - commit_guard - add the option ``undo_confirmed``, and return ``runs`` and
+          ``clock`` for ``state=gathered``.
+        - kube_nat_chains - the documentation lists the fields of inline Services
+          and EndpointSlices, and has an example.
+        - kube_nat_chains, calico_masq, floating_ip, service_loop_block - warnings
+          name probable mistakes in inline data and in cluster files that were written
+          by hand, and suggest a correction. Examples are misspelled keys, an EndpointSlice
+          that matches no Service or port, and an address of the node as a floating
+          IP.
+        - plan - fails if a node would change and ``nodenet_fail_on`` has the new
+          entry ``changes``. A list without it concerns only audits, as before.
+        - "plan - table, page and Markdown begin with a switch of the mode or the\
+          \ backend and with changed options, such as ``mode nftables \u2192 iptables``.\
+          \ In check mode, the modules return them as ``option_changes``."
         - plan, verify - the version in ``plan.json``, ``verify.json`` and the reports
           identifies the release. Plans, reports and archives of 0.1.0 are still accepted.
+        - verify, merge_reports, plan, nftables_readiness - write a JUnit file with
+          one test case for each node. An audit also writes ``verify.md``. See ``docs/ci.md``.
       release_summary: Playbooks, inventories and stored files of 0.1.0 keep working,
         and nodes need no preparation. If you use an early build of 0.1.0, read the
         porting guide.
     fragments:
       - 0.2.0.yml
+      - follow-beside-other-programs.yml
+      - input-of-the-cluster.yml
+      - molecule-for-users.yml
+      - reports-of-plans-and-audits.yml
+      - traffic-effects-beside-felix.yml
+      - window-rollback.yml
     release_date: '2026-12-26'

@@ -49,7 +49,7 @@ options:
         has changed the node or has a guard armed. A node that the run has not changed stays as it is.
     type: bool
     default: false
-    version_added: 0.3.0
+    version_added: 0.2.0
   timeout:
     description:
       - Seconds between arming and the rollback, from 5 to 86400. The run and its tests must finish in this time.
