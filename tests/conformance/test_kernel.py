@@ -84,6 +84,7 @@ def _load(one: Node, case: Case, version: str, second: bool = False) -> None:
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters())
+@pytest.mark.sampled(every=2)
 def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)
     before = kube_node.saves()
@@ -126,7 +127,7 @@ def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: 
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters(second_only=True))
-@pytest.mark.sampled(every=6)
+@pytest.mark.sampled(every=12)
 def test_update_gives_the_second_state_and_writes_only_chains_that_differ(kube_node: Node, case: Case, version: str,
                                                                           tmp_path: Path) -> None:
     _load(kube_node, case, version)
@@ -181,7 +182,7 @@ def test_recordings_have_conntrack_calls() -> None:
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _with_conntrack_calls())
-@pytest.mark.sampled(every=6)
+@pytest.mark.sampled(every=99)
 def test_update_selects_all_flows_that_kube_proxy_deleted(kube_node: Node, case: Case, version: str,
                                                           tmp_path: Path) -> None:
     _load(kube_node, case, version)

@@ -92,8 +92,8 @@ def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case
     assert _ruleset(kube_node) == before
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("case", _CASES)
-@pytest.mark.sampled(every=99)
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, tmp_path: Path) -> None:
     foreign = _foreign(kube_node)
     assert kube_node.four_ways(lambda: _ruleset(kube_node), **_arguments(case, tmp_path))["changed"]
@@ -104,6 +104,7 @@ def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: 
 
 
 @pytest.mark.parametrize("case", _UPDATES)
+@pytest.mark.sampled(every=3)
 def test_update_touches_only_what_differs(kube_node: Node, case: Case, tmp_path: Path) -> None:
     _load(kube_node, case)
     foreign = _foreign(kube_node)

@@ -124,14 +124,14 @@ FILES["felixconfigurations.json"] = {"kind": "List", "items": [
 FILES["cluster.json"] = {**CLUSTER, "items": [*OBJECTS, *(item for one in FILES.values() for item in one["items"])]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("page", "changes", "shown"), [
-    pytest.param(kube_nat_chains, 4, "default/web:http (tcp)", id="kube_nat_chains"),
+    pytest.param(kube_nat_chains, 5, "default/web:http (tcp)", id="kube_nat_chains"),
     pytest.param(calico_masq, 4, "add cali40masq-ipam-pools 10.244.0.0/16", id="calico_masq"),
     pytest.param(floating_ip, 2, "--to-destination 10.244.1.5", id="floating_ip"),
     pytest.param(service_loop_block, 3, "-A cali-cidr-block -d 10.96.0.0/12", id="service_loop_block"),
     pytest.param(calico_host_ips, 3, "add cali40this-host 192.0.2.11", id="calico_host_ips"),
 ])
-@pytest.mark.sampled(every=5)
 def test_the_documented_examples_work(nft_node: Node, tmp_path: Path, page: ModuleType, changes: int,
                                       shown: str) -> None:
     (tmp_path / "files").mkdir()

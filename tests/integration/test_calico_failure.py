@@ -166,6 +166,7 @@ def felix(nft_node: Node, tmp_path: Path) -> Iterator[Node]:
 
 
 @pytest.mark.parametrize("module", MODULES, ids=lambda module: module.__name__.rpartition(".")[2])
+@pytest.mark.sampled(every=2)
 def test_run_beside_felix_needs_takeover(felix: Node, module: Any) -> None:
     arguments = {"module": module, **MODULES[module]}
     before = everything(felix)

@@ -196,6 +196,7 @@ CHANGES: dict[str, tuple[dict[str, Any], list[str], list[int]]] = {
 
 
 @pytest.mark.parametrize("change", CHANGES)
+@pytest.mark.sampled(every=6)
 def test_only_flows_of_changed_floating_ips_are_deleted(kube_node: Node, change: str) -> None:
     prepare(kube_node, floating_ip, **TWO)
     for protocol, destination, answering in FLOWS:

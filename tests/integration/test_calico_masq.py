@@ -92,6 +92,7 @@ def test_f094_ipv4_source_address_is_not_used_for_ipv6(kube_node: Node) -> None:
     assert [warning for warning in result["warnings"] if "nat_outgoing_address" in warning and "IPv6" in warning]
 
 
+@pytest.mark.slow
 def test_f096_interface_filter(kube_node: Node) -> None:
     prepare(kube_node, calico_masq, pools=[FOUR])
     without_filter = outgoing(kube_node)[0]

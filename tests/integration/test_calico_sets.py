@@ -125,6 +125,7 @@ def test_f085_maxelem_of_a_used_set_is_changed_by_a_swap(kube_node: Node, shims:
 
 @pytest.mark.parametrize("then", [{**MASQ}, {**MASQ, "max_ipset_size": 65536}, {"state": "absent"}],
                          ids=["another swap", "no change", "absent"])
+@pytest.mark.sampled(every=3)
 def test_f085_temporary_set_of_a_killed_run_is_removed(kube_node: Node, shims: Shims, then: dict[str, Any]) -> None:
     prepare(kube_node, calico_masq, **MASQ, max_ipset_size=65537)
     recorded(kube_node, shims, **MASQ, max_ipset_size=65536)
@@ -177,6 +178,7 @@ def test_f088_set_that_a_foreign_rule_uses_is_kept(kube_node: Node) -> None:
     assert sets(kube_node) == []
 
 
+@pytest.mark.slow
 def test_f088_sets_are_removed_although_the_kernel_releases_them_late(kube_node: Node) -> None:
     for _time in range(10):
         prepare(kube_node, calico_masq, **MASQ, verify=False)

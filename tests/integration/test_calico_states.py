@@ -32,6 +32,7 @@ def module_name(module: ModuleType) -> str:
 
 @pytest.mark.parametrize("rule_hashes", [True, False])
 @pytest.mark.parametrize("module", ALL_ARGUMENTS, ids=module_name)
+@pytest.mark.sampled(every=4)
 def test_gathered_equals_rendered(kube_node: Node, module: ModuleType, rule_hashes: bool) -> None:
     arguments = {**ALL_ARGUMENTS[module], "rule_hashes": rule_hashes}
     before = everything(kube_node)

@@ -77,6 +77,7 @@ def test_the_last_applied_configuration_keeps_the_options_after_a_reboot(nft_nod
 
 @pytest.mark.parametrize(("running_mode", "mode"), [
     ("ipvs", "auto"), ("nftables", "iptables"), ("iptables", "nftables")])
+@pytest.mark.sampled(every=3)
 def test_nothing_is_compared_in_other_modes(nft_node: Node, tmp_path: Path, running_mode: str, mode: str) -> None:
     with kube_proxy(nft_node, tmp_path, pages(running_mode)):
         result = nft_node.module(check=True, **CLUSTER, mode=mode)

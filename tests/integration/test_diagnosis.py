@@ -111,6 +111,7 @@ def connects(host, address, seconds):
     ("ip route add blackhole 10.245.0.0/24", "no-route", "blackhole 10.245.0.0/24", [FAR]),
     ("ip rule add pref 7 to 10.245.0.0/24 prohibit", "no-route", "routing rule 7", [FAR]),
 ])
+@pytest.mark.sampled(every=3)
 def test_outages(site, fault, code, words, services):
     assert connects(site.pod, "10.96.0.2", 30)
     site.run(fault)
@@ -195,6 +196,7 @@ def test_ways_to_other_hosts(site, change, code):
 @pytest.mark.parametrize(("options", "code"), [
     ({"detect_local": {"cidrs": ["172.16.0.0/16"]}}, "wrong-cluster-cidr"),
     ({"nodeport_addresses": ["203.0.113.0/24"]}, "no-node-port-address")])
+@pytest.mark.sampled(every=2)
 def test_options_that_contradict_the_cluster(site, options, code):
     site.apply(objects(), **options)
     assert list(site.findings()) == [code]

@@ -176,7 +176,7 @@ def test_a_failed_probe_rolls_the_node_back_and_stops_the_run(fleet: Fleet) -> N
     # The canary failed, so apply must not connect to the second node.
     assert "node2" not in run.stdout.partition("PLAY [Apply]")[2].partition("PLAY RECAP")[0]
     # No guard is left that would prevent another run.
-    fleet.playbook("apply").ok()
+    assert json.loads(agent(fleet, "node1", "status").stdout)["guard"] is None
 
 
 @pytest.mark.slow

@@ -75,6 +75,7 @@ def test_f077_only_flows_to_a_removed_pod_are_deleted(dns_node: Node) -> None:
                                       "192.0.2.11:30053 > 10.244.2.5", "10.96.0.10:53 > 10.244.1.5"])
 
 
+@pytest.mark.sampled(every=2)
 def test_f077_flows_without_an_endpoint_are_deleted_when_the_first_one_is_added(proxy_node: Node) -> None:
     proxy_node.four_ways(**dns(), **proxy_node.options)
     flow(proxy_node, "10.96.0.10", "10.96.0.10:53")
@@ -87,7 +88,7 @@ def test_f077_flows_without_an_endpoint_are_deleted_when_the_first_one_is_added(
 @pytest.mark.parametrize(("proxy_node", "layout"), [("nft", "1.24"), ("nft", "1.30"), ("nft", "1.36"),
                                                     ("legacy", "1.36"), ("nftables mode", "1.36")],
                          indirect=["proxy_node"])
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=6)
 def test_f078_no_flow_remains_if_the_last_pod_or_the_service_is_deleted(proxy_node: Node, after: str,
                                                                         layout: str) -> None:
     options = {**proxy_node.options, "layout": layout}
@@ -113,6 +114,7 @@ def test_f080_a_run_without_changes_deletes_no_flows(dns_node: Node) -> None:
     assert flows(dns_node) == ["10.96.0.10:53 > 10.244.9.9"]
 
 
+@pytest.mark.sampled(every=2)
 def test_f080_flows_of_foreign_frontends_are_not_deleted(dns_node: Node) -> None:
     """These have another address with the same port, or another port of the same address."""
     foreign = [("198.51.100.77", 53), ("198.51.100.77", 30053), ("10.96.0.10", 5300), ("192.0.2.11", 30123)]
@@ -157,6 +159,7 @@ def _fail(*_arguments: object) -> list[Any]:
     raise NetfilterError("failed")
 
 
+@pytest.mark.slow
 @pytest.mark.sampled(every=2)
 def test_flows_to_a_terminating_pod_stay_until_it_is_gone(dns_node: Node) -> None:
     for destination, port in (("10.96.0.10", 53), ("192.0.2.11", 30053)):

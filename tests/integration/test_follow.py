@@ -310,6 +310,7 @@ def test_only_one_program_follows_the_cluster(nft_agent: Agent, tmp_path: Path) 
         program.wait_until_current(one)
 
 
+@pytest.mark.slow
 def test_a_module_waits_for_all_its_objects(nft_agent: Agent, tmp_path: Path) -> None:
     ranges = {"apiVersion": "crd.projectcalico.org/v1", "kind": "BGPConfiguration", "metadata": {"name": "default"},
               "spec": {"serviceClusterIPs": [{"cidr": "10.96.0.0/16"}]}}

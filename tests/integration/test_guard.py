@@ -143,6 +143,7 @@ def wait_until_equal(agent: Agent, state: dict[str, Any]) -> None:
     assert everything(agent.node) == state, (agent.folder / "guard.log").read_text()
 
 
+@pytest.mark.slow
 def test_a_damaged_file_does_not_prevent_a_rollback_by_a_new_process(nft_agent: Agent) -> None:
     # This is what a systemd timer starts, and what a process without systemd does if it starts slowly.
     old = old_state(nft_agent)
@@ -250,6 +251,7 @@ def expire(agent: Agent, seconds: float) -> None:
     path.write_text(json.dumps({**armed, "deadline": time.time() - seconds}))
 
 
+@pytest.mark.slow
 def test_a_run_without_changes_keeps_the_previous_snapshot(agent: Agent) -> None:
     old = old_state(agent)
     agent.armed()

@@ -133,6 +133,7 @@ def hold_restore(shims: Shims, backend: str) -> None:
             "$REAL" "$@" <"$HERE/input$$"; code=$?; touch "$HERE/done"; exit $code""")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("killed", ["parent", "child"])
 @pytest.mark.sampled(every=2)
 def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent, shims: Shims, killed: str) -> None:
@@ -289,6 +290,7 @@ def test_arming_that_was_killed_before_any_step_leaves_no_guard_or_a_complete_on
         assert_no_guard_files(agent)
 
 
+@pytest.mark.slow
 def test_a_rollback_waits_for_the_tools_of_a_killed_run(nft_agent: Agent, shims: Shims) -> None:
     agent = nft_agent
     old = prepare(agent)

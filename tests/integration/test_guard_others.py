@@ -40,6 +40,7 @@ def test_a_rollback_deletes_stale_flows(agent: Agent) -> None:
     assert flows(agent.node) == ["udp 10.96.0.10 > 10.244.1.5", "udp 10.96.0.99 > 10.244.2.5"]
 
 
+@pytest.mark.slow
 def test_a_rollback_restores_the_ids_of_felix_rules_in_shared_chains(agent: Agent) -> None:
     """Our rules stand above the rule of Felix, and the id of a rule depends on the rules above it."""
     for family in ("ipv4", "ipv6"):
@@ -119,6 +120,7 @@ def test_a_failed_rollback_names_the_differences_and_stays_armed(agent: Agent, s
     assert everything(agent.node) == old
 
 
+@pytest.mark.slow
 def test_no_module_writes_while_a_rollback_is_unfinished(agent: Agent, shims: Shims) -> None:
     old = old_state(agent)
     agent.armed()

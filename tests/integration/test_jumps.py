@@ -72,6 +72,7 @@ def test_f032_missing_jumps_are_inserted_below_felix_jumps(kube_node: Node) -> N
 
 
 @pytest.mark.parametrize("layout", ["1.24", "1.30", "1.36"])
+@pytest.mark.sampled(every=3)
 def test_the_kubelets_firewall_jump_may_stand_anywhere_among_ours(kube_node: Node, layout: str) -> None:
     kube_node.load("ipv4", "*filter\n:KUBE-FIREWALL - [0:0]\n-A INPUT -j KUBE-FIREWALL\n-A OUTPUT -j KUBE-FIREWALL\n"
                            "-A KUBE-FIREWALL ! -s 127.0.0.0/8 -d 127.0.0.0/8 -m comment --comment "

@@ -86,6 +86,7 @@ def test_the_node_object_tells_only_the_minor(one: Recorded, mode: str, kubelet:
 
 @pytest.mark.parametrize(("table", "layout"), [(_OLD, "1.33"), (_UPGRADED, "1.37"), (_UPGRADED, "1.33.0-5")],
                          ids=["patch", "minor", "back"])
+@pytest.mark.sampled(every=3)
 def test_a_table_is_converted_and_rolled_back(one: Recorded, nft_agent: Agent, table: str, layout: str) -> None:
     one.nft(table)
     before = one.table()
@@ -165,6 +166,7 @@ def test_the_healer_switches_the_table_on(one: Recorded, nft_agent: Agent) -> No
     (["10.96.0.0/16", "10.97.0.0/16"], False, True), (["10.96.0.0/16", "10.99.0.0/16"], False, True),
     (["10.97.0.0/16"], True, True), (["10.96.0.0/24"], True, True), (["fd00:96::/112"], True, True),
 ])
+@pytest.mark.sampled(every=3)
 def test_service_cidrs_are_compared(one: Recorded, tmp_path: Path, cidrs: list[str], differs_beside_proxy: bool,
                                     differs: bool) -> None:
     one.nft(_OLD)

@@ -173,6 +173,7 @@ def compare(one, states, start, module=PROXY):
     return result.get("differences", {})
 
 
+@pytest.mark.slow
 @pytest.mark.sampled(every=2)
 def test_each_state_in_the_window_is_right_and_no_older_one(proxy_node, apply):
     without_web1 = [item for item in objects("10.244.1.7") if "web1" not in item["metadata"]["name"]]

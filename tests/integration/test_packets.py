@@ -82,6 +82,7 @@ def test_source_ranges(network: PodNetwork) -> None:
         assert replying_server(network.client, "tcp", "198.51.100.5", 80) == expected
 
 
+@pytest.mark.slow
 @pytest.mark.sampled(every=2)
 def test_session_affinity_and_balancing(network: PodNetwork) -> None:
     apply(network, LOCAL, REMOTE)

@@ -180,8 +180,8 @@ def test_under_a_guard_configurations_are_pending(nft_node: Node, tmp_path: Path
 
 
 @pytest.mark.parametrize(("armed", "seconds", "given", "words"), [
-    ("run-1", 600, None, ["run-1", "commit_guard", "tests", "until"]),
-    ("run-1", 600, "run-2", ["run-1", "rolled_back"]),
+    ("run-1", 600, None, ["run-1", "roll-back --run run-1", "tests", "until"]),
+    ("run-1", 600, "run-2", ["run-1", "roll-back --run run-1"]),
     ("run-1", -1, "run-1", ["run-1", "over"]),
     (None, 0, "run-1", ["run-1", "no guard armed"]),
     ("run-1", 600, "../x", ["../x", "run id"]),

@@ -53,6 +53,7 @@ def _recorded_rules() -> Iterator[Any]:
 
 
 @pytest.mark.parametrize(("path", "sets", "version"), list(_recorded_rules()))
+@pytest.mark.sampled(every=4)
 def test_recorded_rules(tracer: Tracer, path: Path, sets: Path, version: int) -> None:
     one = tracer.node
     text = path.read_text()

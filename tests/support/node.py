@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import importlib
 import io
 import itertools
 import json
@@ -24,6 +25,7 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.testing import patch_module_args
+from ansible_collections.metal.nodenet.plugins.module_utils.node import result_cache
 from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import WARNINGS
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
@@ -36,6 +38,12 @@ _WARNING = "warning: "
 LOCK = ("-w", "30")
 
 Result = dict[str, Any]
+
+# Each module runs in a fork of this process, and would repeat this work: a fifth of its time.
+result_cache._code_version()
+for _profile in ("legacy_c2m", "legacy_m2c"):
+    with contextlib.suppress(ImportError):
+        importlib.import_module(f"ansible.module_utils._internal._json._profiles._module_{_profile}")
 
 
 class Node:

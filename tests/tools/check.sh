@@ -90,7 +90,7 @@ demo() {
 
 # Tests wait for the kernel now and then, so run more processes than there are cores.
 run_pytest() {
-    pytest -n $(($(nproc) + 2)) --dist worksteal --durations 15 "$@"
+    pytest -n $(($(nproc) + 1)) --dist worksteal --durations 15 "$@"
 }
 
 case $what in
@@ -105,8 +105,11 @@ case $what in
         ;;
     test)
         fast_checks
-        section 'pytest: all tests that are not marked as slow'
-        run_pytest -m 'not slow' tests
+        section 'pytest: unit tests'
+        pytest -n "$(nproc)" --dist worksteal -m 'not slow' tests/unit tests/conformance/render
+        # These fork for each run of a module, which is faster without the unit tests in memory.
+        section 'pytest: the other tests that are not marked as slow'
+        run_pytest -m 'not slow' --ignore tests/unit --ignore tests/conformance/render tests
         ;;
     slow)
         section 'the demo, with the built and installed collection'

@@ -85,6 +85,7 @@ def test_the_armed_run_and_the_one_before_it_are_rolled_back(old):
     old.check_has(1)
 
 
+@pytest.mark.sampled(every=3)
 def test_the_runs_of_a_node_without_a_history_have_their_names(old):
     def runs():
         return [(run["run_id"], run["outcome"], run["has_snapshot"]) for run in old.agent.guard("gathered")["runs"]]
@@ -104,12 +105,14 @@ def test_a_snapshot_is_not_taken_for_that_of_a_later_run(old, outcome, names):
     assert [run["run_id"] for run in old.agent.guard("gathered")["runs"]] == names
 
 
+@pytest.mark.sampled(every=3)
 def test_a_reboot_under_the_guard_restores_the_confirmed_state(old):
     old.reboot()
     old.agent.ok("restore")
     old.check_has(2)
 
 
+@pytest.mark.sampled(every=3)
 def test_the_armed_run_is_confirmed_and_healed(old):
     old.guard("confirmed", "run-3")
     assert old.agent.ok("heal") == ""

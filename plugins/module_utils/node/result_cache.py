@@ -11,6 +11,7 @@ tells whether nftables has changed.
 
 from __future__ import annotations
 
+import functools
 import hashlib
 import json
 import os
@@ -86,6 +87,7 @@ class ResultCache:
             self._state_dir.write_json(content, *self._file)
 
 
+@functools.cache
 def _code_version() -> object:
     """Return a value that differs for each version of this code, which is in an archive or a folder."""
     archive = getattr(globals().get("__loader__"), "archive", None)

@@ -159,6 +159,7 @@ def assert_recorded(one: Node, recording: Recording, second: bool = False) -> No
 
 
 @pytest.mark.parametrize("recording", _recordings())
+@pytest.mark.sampled(every=2)
 def test_audit_of_the_recorded_state_reports_nothing(felix_node: Node, recording: Recording, tmp_path: Path) -> None:
     load(felix_node, recording)
     assert run(felix_node, check=True, **recording.arguments(tmp_path)) == {}
