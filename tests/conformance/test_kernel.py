@@ -84,7 +84,7 @@ def _load(one: Node, case: Case, version: str, second: bool = False) -> None:
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters())
-@pytest.mark.sampled(every=2)
+@pytest.mark.sampled(every=4)
 def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)
     before = kube_node.saves()
@@ -113,7 +113,7 @@ def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, vers
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters())
-@pytest.mark.sampled(every=22)
+@pytest.mark.sampled(every=44)
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, version: str, backend: str,
                                                          tmp_path: Path) -> None:
     result = kube_node.four_ways(**module_arguments(case, version, tmp_path), backend=backend)

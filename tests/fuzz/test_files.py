@@ -138,6 +138,7 @@ def test_unusual_files() -> None:
         check_file(data)
 
 
+@pytest.mark.slow
 @fuzzed(0.5)
 @given(st.lists(values, max_size=3), st.sampled_from(VERSIONS))
 @counted

@@ -12,6 +12,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple
 from unittest import mock
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips import chains as floating_ips
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips import objects as floating_ip_objects
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
@@ -265,6 +266,7 @@ def find_stale_flows(read: Tables, desired: DesiredState) -> None:
         stale_floating(read, desired)
 
 
+@pytest.mark.slow
 @fuzzed()
 @given(states(), st.integers(0, 10 ** 9), st.integers(1, 20), names)
 @counted

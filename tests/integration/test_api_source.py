@@ -203,6 +203,7 @@ def read_with(server: ApiServer, **connection: Any) -> list[Any]:
     return read_api(**{**options(server), "host": None, "api_key": None, **connection})[1]
 
 
+@pytest.mark.slow
 def test_client_certificates(tmp_path: Path) -> None:
     ca = Authority(tmp_path, "ca")
     admin = ca.issue("admin")

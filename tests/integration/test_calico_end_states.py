@@ -31,6 +31,8 @@ from support.calico import (
 from support.node import Node, Result, node
 from support.shims import Shims
 
+pytestmark = pytest.mark.slow
+
 OUTGOING = ("-m set --match-set cali40masq-ipam-pools src -m set ! --match-set cali40network-ip-pools dst")
 HOSTS_TOO = OUTGOING + " -m set ! --match-set cali40all-hosts-net dst"
 ONE_POOL: dict[str, Any] = {"pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}

@@ -108,6 +108,7 @@ def test_f049_ipv6_targets_have_no_brackets(kube_node: Node) -> None:
 METADATA = "-A cali-PREROUTING -d 169.254.169.254/32 -p tcp -m multiport --dports 80 -j DNAT --to-destination "
 
 
+@pytest.mark.slow
 def test_metadata_rule_follows_the_option_in_ipv4_only(kube_node: Node) -> None:
     prepare(kube_node, floating_ip, **ONE)
     without = everything(kube_node)
@@ -230,6 +231,7 @@ def test_runs_without_change_or_cleanup_delete_no_flows(kube_node: Node) -> None
     assert flows(kube_node) == ["tcp 198.51.100.10 > 10.65.0.77"]
 
 
+@pytest.mark.slow
 def test_bpf_dataplane_has_only_the_snat_chain(kube_node: Node) -> None:
     four_ways(kube_node, calico_masq, **MASQ, dataplane="bpf", backend=kube_node.backend)
     run(kube_node, **ONE, dataplane="bpf")

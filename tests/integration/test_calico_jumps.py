@@ -14,7 +14,7 @@ from support.calico import FLOATING, LOOPS, MASQ, MODULES, apply, changed, four_
 from support.node import Node
 from support.shims import Shims
 
-pytestmark = pytest.mark.both_backends
+pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
 
 PLACES = [(floating_ip, "nat", "PREROUTING"), (floating_ip, "nat", "OUTPUT"),
           (service_loop_block, "filter", "FORWARD")]
@@ -104,6 +104,7 @@ def test_f032_jump_in_postrouting_is_always_last(kube_node: Node, module: Module
     assert rules(kube_node, "nat", "POSTROUTING") == [above, first, below, JUMP["POSTROUTING"]]
 
 
+@pytest.mark.slow
 def test_jump_in_postrouting_follows_the_insert_mode_before_3_28_2(kube_node: Node) -> None:
     foreign = add_foreign_jump(kube_node, "nat", "POSTROUTING", "-A")
     four_ways(kube_node, calico_masq, **MASQ, calico_version="3.28.1", backend=kube_node.backend)

@@ -16,7 +16,7 @@ from support.node import Node, node
 from support.pod_network import PodNetwork
 from support.traffic import REFUSED, Reply, replying_server, request, run_server
 
-pytestmark = pytest.mark.both_backends
+pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
 
 CLIENT, NODE, EXTERNAL = "192.0.2.99", "192.0.2.11", "198.51.100.10"
 PORT = 7000

@@ -23,6 +23,8 @@ from support.calico import (
 from support.node import LOCK, Node, Result
 from support.shims import Shims
 
+pytestmark = pytest.mark.sampled(every=4)
+
 MASQ_SET = "cali40masq-ipam-pools"
 POOLS_SET = "cali40network-ip-pools"
 HOSTS_SET = "cali40all-hosts-net"

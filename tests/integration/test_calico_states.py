@@ -98,6 +98,7 @@ def test_rendered_host_ips_need_the_option_addresses(nft_node: Node) -> None:
     assert "addresses" in result["msg"]
 
 
+@pytest.mark.slow
 def test_empty_node_has_nothing_to_gather_or_remove(kube_node: Node) -> None:
     for module in ALL_ARGUMENTS:
         assert kube_node.module(module=module, state="gathered")["gathered"] == {"ipv4": {}, "ipv6": {}}
@@ -119,6 +120,7 @@ def test_run_for_one_family_keeps_the_other(kube_node: Node, module: ModuleType)
     assert "cali6" not in kube_node.exec("ipset", "list", "-name")
 
 
+@pytest.mark.slow
 def test_without_ipv6_only_absent_changes_ipv6_rules(kube_node: Node) -> None:
     apply(kube_node)
     kube_node.exec("sysctl", "-qw", "net.ipv6.conf.all.disable_ipv6=1")

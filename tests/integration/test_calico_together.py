@@ -81,6 +81,7 @@ def test_removal_of_one_module_keeps_the_others(kube_node: Node, removed: Module
         assert not changed(kube_node, module=module, **MODULES[module])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", list(itertools.permutations(SHARING)), ids=module_names)
 @pytest.mark.sampled(every=8)
 def test_shared_chain_and_its_jump_exist_while_a_module_has_rules_in_it(kube_node: Node,
@@ -136,6 +137,7 @@ def test_upgrade_of_calico_renames_the_set_of_all_pools(kube_node: Node) -> None
     assert "all-ipam-pools" not in kube_node.save("ipv4")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("order", [(kube_nat_chains, *SHARING), (*SHARING, kube_nat_chains),
                                    (floating_ip, kube_nat_chains, calico_masq, service_loop_block)],
                          ids=["services first", "services last", "services between"])

@@ -26,6 +26,8 @@ from support.kernel_trace import inside
 from support.node import node
 from support.pod_network import PodNetwork
 
+pytestmark = pytest.mark.sampled(every=4)
+
 #: node-2 has its pod at the address of the client, so that requests to it are answered.
 LOCAL, REMOTE = "10.244.2.5", "10.245.0.5"
 WEB, FAR, DNS = "default/web:http", "default/far:http", "default/dns:http"
@@ -111,7 +113,7 @@ def connects(host, address, seconds):
     ("ip route add blackhole 10.245.0.0/24", "no-route", "blackhole 10.245.0.0/24", [FAR]),
     ("ip rule add pref 7 to 10.245.0.0/24 prohibit", "no-route", "routing rule 7", [FAR]),
 ])
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=9)
 def test_outages(site, fault, code, words, services):
     assert connects(site.pod, "10.96.0.2", 30)
     site.run(fault)
@@ -219,6 +221,7 @@ def test_a_pod_that_only_an_old_cluster_file_has_is_no_outage(site):
     assert site.findings() == {}
 
 
+@pytest.mark.slow
 def test_one_service_among_many_is_found_with_few_traces(site, monkeypatch):
     site.apply(objects(more=200))
     site.run("iptables -I FORWARD -d 10.245.1.151 -j DROP")

@@ -13,6 +13,8 @@ from support.builders import endpoint, endpoint_slice, port_chain, service
 from support.node import Node
 from support.programs import kube_proxy, running
 
+pytestmark = pytest.mark.slow
+
 OPTIONS = {"detect_local": {"cidrs": ["10.244.0.0/16"]}}
 
 

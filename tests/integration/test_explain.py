@@ -118,6 +118,7 @@ def test_a_fault_is_named(hosts: Hosts, node: str, command: str, expected: tuple
     _check(_explain(hosts, "web2"), f"Cause:    {node}: ", "Fix: ", *expected)
 
 
+@pytest.mark.slow
 def test_one_of_three_endpoints_is_blocked_and_comments_stay_text(hosts: Hosts, tmp_path: Path) -> None:
     hosts["node2"].iptables("-I", "FORWARD", "-m", "comment", "--comment", "<img src=x>\x1b[2J", "-j", "REJECT")
     text = _explain(hosts, "ingress", page=tmp_path / "explain.html")
@@ -127,12 +128,14 @@ def test_one_of_three_endpoints_is_blocked_and_comments_stay_text(hosts: Hosts, 
     assert ("&lt;img" in page, "<img" in page, "\x1b" in page + text) == (True, False, False)
 
 
+@pytest.mark.slow
 def test_replies_bypass_the_first_node_without_masquerading(hosts: Hosts) -> None:
     hosts["node1"].iptables("-t", "nat", "-F", "KUBE-POSTROUTING")
     assert replying_server(hosts["client"], "tcp", "192.0.2.11", 30082) is None
     _check(_explain(hosts, "web2", CLIENT, via="node1"), "No.", "node1: the request is not masqueraded")
 
 
+@pytest.mark.slow
 def test_a_firewall_blocks_the_tunnel(hosts: Hosts) -> None:
     for own, other in ((1, 2), (2, 1)):
         hosts[f"node{own}"].exec("ip", "-batch", "-", text=f"""

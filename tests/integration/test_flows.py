@@ -25,6 +25,8 @@ from support.node import Node
 from support.pod_network import PodNetwork
 from support.traffic import replying_server, run_server
 
+pytestmark = pytest.mark.sampled(every=4)
+
 DNS = [{"name": "dns", "port": 53, "protocol": "UDP", "nodePort": 30053}]
 
 

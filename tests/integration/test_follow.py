@@ -203,6 +203,7 @@ def test_rules_that_were_flushed_just_before_an_update_are_restored(agent: Agent
         program.wait_until_current(api)
 
 
+@pytest.mark.slow
 @pytest.mark.both_backends
 def test_a_flush_during_an_update_is_repaired(agent, api, shims, monkeypatch):
     flush = f"{agent.node.tool('ipv6')} -w -t nat -F KUBE-SERVICES"
@@ -344,6 +345,7 @@ def test_the_program_ends_when_another_version_is_installed(agent: Agent, api: C
         assert "another version" in program.log
 
 
+@pytest.mark.slow
 def test_systemd_learns_that_the_program_works(agent: Agent, api: ClusterApi, tmp_path: Path,
                                                monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("NOTIFY_SOCKET", str(tmp_path / "notify"))

@@ -15,11 +15,12 @@ from support.builders import endpoint_slice, kubernetes_node, service
 from support.follower import ask, followed_cluster, follower
 from support.programs import running
 
+pytestmark = pytest.mark.slow
+
 CLUSTER = [kubernetes_node("node-1"), service(), endpoint_slice("10.244.1.5")]
 PORTS = {"healthz_bind_address": "0.0.0.0:10256", "metrics_bind_address": "127.0.0.1:10249"}
 
 
-@pytest.mark.slow
 def test_idle_connections_stop_neither_updates_nor_health_checks(nft_agent: Agent) -> None:
     one, limits = nft_agent.node, resource.getrlimit(resource.RLIMIT_NOFILE)
     with followed_cluster(nft_agent, CLUSTER, **PORTS) as api, follower(nft_agent) as program, ExitStack() as cleanup:

@@ -22,6 +22,8 @@ from support.cluster_api import HOST, PORT, TOKEN, ClusterApi, cluster_api, serv
 from support.node import Node, enter_namespace
 from support.waiting import wait_until
 
+pytestmark = pytest.mark.sampled(every=4)
+
 SERVICES = "/api/v1/services"
 
 

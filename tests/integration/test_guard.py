@@ -306,6 +306,7 @@ def test_invalid_options_are_named(nft_agent: Agent, arguments: dict[str, Any], 
     assert nft_agent.status()["guard"] is None
 
 
+@pytest.mark.slow
 def test_with_a_damaged_snapshot_the_rollback_fails_and_the_guard_stays_armed(agent: Agent) -> None:
     old_state(agent)
     agent.armed()
@@ -332,6 +333,7 @@ def test_with_a_damaged_snapshot_the_rollback_fails_and_the_guard_stays_armed(ag
     assert agent.guard("rolled_back", "run-1")["changed"]
 
 
+@pytest.mark.slow
 def test_a_rollback_returns_rules_to_their_old_backend(tmp_path: Any) -> None:
     with node("legacy") as one:
         one.add_interface("eth0", ["192.0.2.11/24", "2001:db8::11/64"])

@@ -155,6 +155,7 @@ def test_a_rollback_is_completed_if_one_of_its_processes_is_killed(agent: Agent,
     assert everything(agent.node) == old
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", range(6))
 @pytest.mark.sampled(every=99)
 def test_a_killed_confirmation_leaves_one_complete_state(nft_agent: Agent, part: int) -> None:
@@ -174,6 +175,7 @@ def test_a_killed_confirmation_leaves_one_complete_state(nft_agent: Agent, part:
     assert_no_guard_files(agent)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("part", range(4))
 @pytest.mark.sampled(every=4)
 def test_a_killed_rollback_of_a_confirmed_run_is_finished(nft_agent: Agent, part: int) -> None:

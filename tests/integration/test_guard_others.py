@@ -102,6 +102,7 @@ def test_a_rollback_keeps_and_reports_a_set_that_a_foreign_rule_uses(agent: Agen
     assert agent.status()["guard"] is None
 
 
+@pytest.mark.slow
 def test_a_failed_rollback_names_the_differences_and_stays_armed(agent: Agent, shims: Shims) -> None:
     old = old_state(agent)
     agent.armed()

@@ -118,6 +118,7 @@ def test_all_rules_are_restored_if_markers_cannot_be_stored(agent: Agent) -> Non
     assert agent.ok("heal") == ""
 
 
+@pytest.mark.slow
 @pytest.mark.both_backends
 def test_heal_on_a_complete_node_needs_no_save_and_no_restore(agent: Agent, shims: Shims) -> None:
     apply_all(agent)
@@ -154,6 +155,7 @@ def test_a_rebooted_node_is_restored(agent: Agent, how: str) -> None:
         assert after.files() == before
 
 
+@pytest.mark.slow
 def test_restore_skips_modules_with_state_absent(agent: Agent) -> None:
     apply_all(agent)
     agent.node.module(state="absent", **agent.options)
@@ -247,6 +249,7 @@ def test_the_agent_does_not_import_ansible(tmp_path: Path) -> None:
     assert done.returncode == 0, done.stderr
 
 
+@pytest.mark.slow
 def test_install_and_remove_the_agent(agent: Agent) -> None:
     for check in (True, False):
         result = agent.install(check=check)

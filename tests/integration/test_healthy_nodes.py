@@ -21,6 +21,8 @@ from support.connections import LONG, SHORT
 from support.neighbours import add_docker, add_flannel, add_local_dns, load_firewall
 from support.wired_node import BRIDGED, HOST, NODE, OPTIONS, OUTSIDE, PROXIES, REMOTE, ROUTED, Peer, Service, wired_node
 
+pytestmark = pytest.mark.slow
+
 PROXY = "kube_nat_chains"
 FIREWALLS = ("firewalld-nftables", "firewalld-iptables", "ufw")
 RECORDINGS = sorted((Path(__file__).parents[1] / "conformance" / "felix" / "cases").glob("*/*.ipset"))
@@ -55,7 +57,6 @@ def without_host_endpoint(wired):
     return wired.objects()
 
 
-@pytest.mark.slow
 def test_vpn_with_rules_that_only_nft_can_show(tmp_path):
     with wired_node("nft", ROUTED) as wired:
         items = wired.objects()
@@ -72,7 +73,6 @@ def test_vpn_with_rules_that_only_nft_can_show(tmp_path):
             f"warning warning: ipv4: table `{table}'" for table in ("nat", "filter")]
 
 
-@pytest.mark.sampled(every=99)
 @pytest.mark.parametrize("proxy", PROXIES)
 @pytest.mark.parametrize("network", ["flannel", "routed"])
 @pytest.mark.parametrize("firewall", FIREWALLS)
@@ -87,7 +87,6 @@ def test_firewall_that_is_set_up_for_kubernetes(firewall, network, proxy, tmp_pa
         assert alarms(wired, items) == []
 
 
-@pytest.mark.sampled(every=99)
 @pytest.mark.parametrize("proxy", PROXIES)
 @pytest.mark.parametrize("firewall", FIREWALLS)
 def test_firewall_that_is_not_set_up_is_the_cause(firewall, proxy, tmp_path):
@@ -103,7 +102,6 @@ def test_firewall_that_is_not_set_up_is_the_cause(firewall, proxy, tmp_path):
 
 
 @pytest.mark.parametrize("proxy", PROXIES)
-@pytest.mark.sampled(every=99)
 def test_docker_beside_flannel(proxy, tmp_path):
     with wired_node(proxy, BRIDGED) as wired:
         add_docker(wired)
@@ -114,7 +112,6 @@ def test_docker_beside_flannel(proxy, tmp_path):
 
 
 @pytest.mark.parametrize("proxy", PROXIES)
-@pytest.mark.sampled(every=99)
 def test_node_local_dns(proxy, tmp_path):
     dns = Service(10, REMOTE)
     with wired_node(proxy, [BRIDGED[0], ROUTED[0]]) as wired:
@@ -140,7 +137,6 @@ def calico_pods(recording):
     return pods
 
 
-@pytest.mark.sampled(every=99)
 @pytest.mark.parametrize("recording", RECORDINGS, ids=lambda path: f"{path.parent.name}-{path.stem}")
 def test_recording_of_felix(recording, tmp_path):
     # In this case, Felix uses the bit that kube-proxy has by default.

@@ -19,6 +19,8 @@ from support.builders import endpoint_slice, kubernetes_node, service
 from support.node import node
 from support.playbooks import PlaybookRun
 
+pytestmark = pytest.mark.slow
+
 NODES = [
     kubernetes_node("node-1", {"node-role.kubernetes.io/control-plane": "", "topology.kubernetes.io/zone": "eu-1a"},
                     [{"type": "InternalIP", "address": "192.0.2.11"}], "v1.36.2", "True"),
@@ -134,7 +136,6 @@ def test_strict_decides_about_invalid_expressions(source: Source) -> None:
     source.refused("Could not set rack for host node-3", **options, strict=True)
 
 
-@pytest.mark.slow
 def test_the_cache_replaces_requests(source: Source, server: ApiServer) -> None:
     options = {"kubeconfig": "kubeconfig", "cache": True, "cache_plugin": "ansible.builtin.jsonfile",
                "cache_connection": str(source.folder / "cache")}
@@ -170,7 +171,6 @@ def test_nodes_of_a_second_cluster_are_refused(source: Source) -> None:
     ({"cluster": "test.nodenet.yml"}, "is not a List of Kubernetes objects"),
     ({"cluster": "cluster.yml", "file": "test.yml"}, "could not be verified by inventory plugin"),
 ])
-@pytest.mark.sampled(every=3)
 def test_invalid_sources_are_refused(source: Source, options: dict[str, Any], message: str) -> None:
     source.refused(message, **options)
 
@@ -181,13 +181,11 @@ def test_invalid_sources_are_refused(source: Source, options: dict[str, Any], me
     ([kubernetes_node("all")], "Node all: Ansible uses this name"),
     ([kubernetes_node("x y")], "Node: metadata.name: 'x y' is not a valid name"),
 ])
-@pytest.mark.sampled(every=4)
 def test_invalid_nodes_are_refused(source: Source, items: list[Any], message: str) -> None:
     source.write_cluster(items)
     source.refused(message, cluster="cluster.yml")
 
 
-@pytest.mark.slow
 def test_errors_of_the_api_name_problem_and_fix(source: Source, server: ApiServer) -> None:
     check = f"Check the access with: kubectl --kubeconfig={source.folder}/kubeconfig"
     server.faults["/api/v1/nodes"] = [403]
@@ -213,7 +211,6 @@ def run_verify(source: Source, *arguments: str) -> PlaybookRun:
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 
-@pytest.mark.slow
 def test_playbooks_need_no_other_settings(source: Source, server: ApiServer) -> None:
     web = service()
     server.lists["/api/v1/services"] = ("v1", "Service", [{key: web[key] for key in ("metadata", "spec")}])

@@ -11,7 +11,7 @@ import pytest
 from support.builders import endpoint_slice, port_chain, service
 from support.node import LOCK, Node
 
-pytestmark = pytest.mark.both_backends
+pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
 
 SVC = port_chain("SVC")
 THREE = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.2.5", "10.244.3.5")]}

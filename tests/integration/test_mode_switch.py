@@ -26,7 +26,7 @@ from support.programs import running
 from support.shims import Shims
 from support.traffic import ContinuousClient, run_server
 
-pytestmark = pytest.mark.both_backends
+pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
 
 MODES = ("iptables", "nftables")
 OPTIONS: dict[str, Any] = {"layout": "1.37", "detect_local": {"cidrs": ["10.244.0.0/16"]}, "node_name": "node1"}

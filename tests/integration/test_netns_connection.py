@@ -15,6 +15,8 @@ from collections.abc import Iterator
 import pytest
 from support.ansible_cli import run_ansible
 
+pytestmark = pytest.mark.slow
+
 # Unique names, because several test processes can run at the same time.
 BLUE, GREEN, LEFT = (f"nodenet-test-{name}-{os.getpid()}" for name in ("blue", "green", "left"))
 
@@ -55,7 +57,6 @@ def command(host: str, line: str, *arguments: str, **variables: str) -> str:
     return done.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("namespaces")
 @pytest.mark.parametrize("pipelining", ["true", "false"])
 def test_ping(pipelining: str) -> None:
@@ -64,7 +65,6 @@ def test_ping(pipelining: str) -> None:
     assert '"ping": "pong"' in done.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("namespaces")
 @pytest.mark.parametrize(("host", "own"), [(BLUE, "to-green"), (GREEN, "to-blue")], ids=["blue", "green"])
 def test_a_host_has_only_the_interfaces_of_its_namespace(host: str, own: str) -> None:
@@ -80,7 +80,6 @@ def test_modules_read_their_input_with_a_buffer() -> None:
     assert "PYTHONUNBUFFERED" not in done.stdout
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("namespaces")
 def test_variables_set_the_name_of_the_namespace() -> None:
     assert "to-blue" in command("some-host", "ip link", ansible_netns_name=GREEN)
@@ -108,7 +107,6 @@ def test_a_delegated_task_runs_in_the_namespace_of_its_target(tmp_path: pathlib.
     assert done.returncode == 0, done.stdout + done.stderr
 
 
-@pytest.mark.slow
 @pytest.mark.usefixtures("namespaces")
 def test_a_file_is_copied_on_the_controller(tmp_path: pathlib.Path) -> None:
     target = tmp_path / "copied"

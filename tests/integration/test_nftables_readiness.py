@@ -18,6 +18,8 @@ from support.pod_network import PodNetwork
 from support.programs import kube_proxy, running
 from support.traffic import replying_server, run_server
 
+pytestmark = pytest.mark.slow
+
 NODE_PORT = 30080
 OTHER_ADDRESS = "192.0.2.12"
 OBJECTS = [

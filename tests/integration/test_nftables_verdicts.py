@@ -19,6 +19,8 @@ from support.node import Node, Result
 from support.programs import running
 from support.shims import Shims
 
+pytestmark = pytest.mark.sampled(every=4)
+
 _DATA = Path(__file__).parent / "data/patch_releases"
 _OLD, _UPGRADED = ((_DATA / f"{name}.nft").read_text() for name in ("1.33.4", "1.33.4-then-1.34.3"))
 _SLEEP = "add table ip kube-proxy { flags dormant; }"

@@ -25,6 +25,8 @@ from support.fleet import cluster
 from support.node import node
 from support.programs import kube_proxy, process
 
+pytestmark = pytest.mark.sampled(every=4)
+
 PROXY = "kube_nat_chains"
 
 

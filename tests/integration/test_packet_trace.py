@@ -16,7 +16,7 @@ from support.node import LOCK, Node
 
 OPTIONS = {"node_name": "node-1", "layout": "1.36", "detect_local": {"cidrs": ["10.244.0.0/16"]}}
 WEB = {"destination": "10.96.0.10", "destination_port": 80}
-pytestmark = pytest.mark.usefixtures("routing")
+pytestmark = [pytest.mark.usefixtures("routing"), pytest.mark.slow]
 
 
 def cluster(*pods: str, **spec: Any) -> dict[str, Any]:

@@ -14,7 +14,7 @@ from support.node import Node
 from support.pod_network import PodNetwork
 from support.traffic import REFUSED, Reply, replying_server, request, run_server
 
-pytestmark = pytest.mark.both_backends
+pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
 
 CLIENT, NODE, NODE_PORT = "192.0.2.99", "192.0.2.11", 30080
 LOCAL, REMOTE = endpoint("10.244.1.5", node="node1"), endpoint("10.244.2.5", node="node2")

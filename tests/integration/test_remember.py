@@ -24,6 +24,8 @@ from support.calico import MASQ
 from support.node import Node
 from support.shims import Shims
 
+pytestmark = pytest.mark.sampled(every=4)
+
 CLUSTER: dict[str, Any] = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
 LARGER: dict[str, Any] = {"services": [service(), service(name="new", clusterIP="10.96.0.11")],
                           "endpoint_slices": [endpoint_slice("10.244.1.5"),

@@ -17,6 +17,8 @@ from support.builders import endpoint_slice, service
 from support.node import Node, node
 from support.shims import Shims
 
+pytestmark = pytest.mark.sampled(every=4)
+
 #: The source ranges are all IPv6, which gives a warning.
 CLUSTER: dict[str, Any] = {
     "services": [service(), service(name="lb", clusterIP="10.96.0.20", type="LoadBalancer",

@@ -20,6 +20,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.packet_trace im
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from conformance.cases import all_cases
 
+pytestmark = pytest.mark.sampled(every=4)
+
 TESTS = Path(__file__).parents[1]
 CASES = [one for one in all_cases() if one.name.startswith("s") and "1.37" in one.versions]
 TABLES = sorted([*TESTS.glob("conformance/cases/s*/*.nft.v?"), *TESTS.glob("integration/data/patch_releases/*.nft")])

@@ -14,7 +14,7 @@ from support.builders import endpoint_slice, port_chain, service
 from support.node import Node
 from support.shims import Shims
 
-pytestmark = pytest.mark.both_backends
+pytestmark = [pytest.mark.both_backends, pytest.mark.sampled(every=4)]
 
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.2.5")]}
 

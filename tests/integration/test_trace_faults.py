@@ -9,6 +9,8 @@ import pytest
 from support.fault_rounds import run_rounds
 from support.wired_node import BRIDGED, PROXIES, ROUTED, wired_node
 
+pytestmark = pytest.mark.slow
+
 
 def outcomes_of(proxy, seeds, folder):
     with wired_node(proxy, BRIDGED + ROUTED) as wired:
@@ -25,7 +27,6 @@ def test_a_few_rounds(proxy, tmp_path):
     assert {bool(one.real) for one in outcomes if one.is_certain} == {True, False}
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("proxy", PROXIES)
 def test_a_third_of_1000_rounds(proxy, tmp_path):

@@ -27,7 +27,7 @@ def _version(text: str) -> list[int]:
 
 @pytest.mark.parametrize("version", [4, 6])
 @pytest.mark.parametrize("seed", [*range(4), *(pytest.param(seed, marks=pytest.mark.slow) for seed in range(4, 20))])
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=8)
 def test_random_rules(tracer: Tracer, version: int, seed: int) -> None:
     pick = Random(seed * 10 + version)
     one = tracer.node

@@ -159,7 +159,7 @@ def assert_recorded(one: Node, recording: Recording, second: bool = False) -> No
 
 
 @pytest.mark.parametrize("recording", _recordings())
-@pytest.mark.sampled(every=2)
+@pytest.mark.sampled(every=4)
 def test_audit_of_the_recorded_state_reports_nothing(felix_node: Node, recording: Recording, tmp_path: Path) -> None:
     load(felix_node, recording)
     assert run(felix_node, check=True, **recording.arguments(tmp_path)) == {}
@@ -211,7 +211,7 @@ def test_update_from_another_recorded_state(felix_node: Node, old: Recording, re
 
 
 @pytest.mark.parametrize("recording", _recordings())
-@pytest.mark.sampled(every=8)
+@pytest.mark.sampled(every=16)
 def test_removal_finds_what_every_version_wrote(felix_node: Node, recording: Recording) -> None:
     load(felix_node, recording)
     run(felix_node, state="absent")

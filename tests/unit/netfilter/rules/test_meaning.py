@@ -179,6 +179,7 @@ def test_counters_are_separate_from_the_rest_of_a_rule() -> None:
     assert counted._replace(counters=frozenset()) == plain
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(rules(), rules(), SEEDS, st.data())
 def test_f018_random_rules_are_the_same_only_if_their_parts_are_equal(
@@ -197,6 +198,7 @@ def test_f018_random_rules_are_the_same_only_if_their_parts_are_equal(
         f"{text}\n{other_text}")
 
 
+@pytest.mark.slow
 @given(st.lists(rules(), max_size=6), SEEDS, st.data())
 def test_an_unordered_chain_is_the_same_in_any_order_and_spelling(
         chain: list[Rule], seed: int, data: st.DataObject) -> None:

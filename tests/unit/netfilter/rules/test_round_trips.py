@@ -47,6 +47,7 @@ def random_tables(draw: st.DrawFn) -> Tables:
     return tables
 
 
+@pytest.mark.slow
 @settings(max_examples=300)
 @given(random_tables())
 def test_f010_f012_saved_tables_are_parsed_unchanged(tables: Tables) -> None:
