@@ -2,7 +2,7 @@
 # Installs what the commands of the Makefile need, unless it is installed.
 #
 #   setup.sh demo | bench | lint | test | vm      for these commands
-#   setup.sh slow                                 the same as test, with Chromium and podman. Also for the scenarios
+#   setup.sh slow                                 includes lint and test, Chromium and podman. Also for the scenarios
 #   setup.sh lab                                  also for make live and make record
 #   setup.sh clean                                removes everything that make created in this checkout
 #
@@ -51,7 +51,7 @@ install_debian_packages() {
         bench) commands="$commands sysctl:procps" ;;
         lint) commands="git:git shellcheck:shellcheck" ;;
         test) commands="$commands $for_tests" ;;
-        slow) commands="$commands $for_tests podman:podman chromium:chromium" ;;
+        slow) commands="$commands $for_tests shellcheck:shellcheck podman:podman chromium:chromium" ;;
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
             depmod:kmod qemu-system-x86_64:qemu-system-x86" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
@@ -140,7 +140,9 @@ link_checkout() {
         ln -sfn "$top" "$link"
     fi
     site=$("$VENV/bin/python" -c 'import sysconfig; print(sysconfig.get_path("purelib"))')
-    echo "$VENV/collections" >"$site/metal_nodenet.pth"
+    # Another command of make may be reading it.
+    [ "$(cat "$site/metal_nodenet.pth" 2>/dev/null)" = "$VENV/collections" ] ||
+        echo "$VENV/collections" >"$site/metal_nodenet.pth"
 }
 
 case $what in
