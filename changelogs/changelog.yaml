@@ -244,6 +244,7 @@ releases:
           overlapping networks are notes (``suspicious-input``) instead of errors.
           These playbooks no longer change the Services that the next plan or apply
           is compared with. ``cluster_snapshot`` has the option ``audit`` for this.
+          An audit still fails if its input lets it compare no node.
         - verify, merge_reports, collect, plan - a run that stops early no longer
           leaves the report of the run before it. The first task removes these files,
           including ``plan.json``.
