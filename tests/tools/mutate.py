@@ -31,9 +31,9 @@ Mutation = dict[str, str]
 
 def run(argv: list[str], checkout: Path) -> int:
     # metal.nodenet is found in the copy, other collections in this checkout.
-    paths = f"{checkout.parents[2]}:{os.environ['ANSIBLE_COLLECTIONS_PATH']}"
+    paths = f"{checkout.parent}:{os.environ['ANSIBLE_COLLECTIONS_PATH']}"
     done = subprocess.run(argv, cwd=checkout, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False,
-                          env={**os.environ, "ANSIBLE_COLLECTIONS_PATH": paths, "PYTHONPATH": str(checkout.parents[2]),
+                          env={**os.environ, "ANSIBLE_COLLECTIONS_PATH": paths, "PYTHONPATH": str(checkout.parent),
                                "ANSIBLE_HOME": str(checkout / ".ansible"), "ANSIBLE_NOCOLOR": "1"})
     log(checkout).write_text(done.stdout)
     return done.returncode
@@ -41,7 +41,7 @@ def run(argv: list[str], checkout: Path) -> int:
 
 def log(checkout: Path) -> Path:
     """Return the file with the output of the last command."""
-    return checkout.parents[2] / "last.log"
+    return checkout.parent / "last.log"
 
 
 def molecule(command: str, scenario: str, checkout: Path) -> int:
@@ -105,7 +105,10 @@ def try_scenario(scenario: str, mutations: list[Mutation], checkout: Path) -> bo
 
 
 def copy_checkout(directory: str) -> Path:
-    checkout = Path(directory) / "ansible_collections/metal/nodenet"
+    """Copy this checkout into a directory, and make it the collection metal.nodenet there."""
+    checkout, link = Path(directory, "checkout"), Path(directory, "ansible_collections/metal/nodenet")
+    link.parent.mkdir(parents=True)
+    link.symlink_to(checkout)
     shutil.copytree(TOP, checkout, symlinks=True, ignore=shutil.ignore_patterns(
         ".git", ".venv*", "venv", ".*_cache", "__pycache__", ".hypothesis"))
     return checkout
