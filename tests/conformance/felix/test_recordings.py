@@ -18,7 +18,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.shared_chains import rank_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips
+from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips, floating_ip, service_loop_block
 from conformance.cases import shared_folder
 from conformance.saved_rules import read_rules
 from support.calico import MODULES, run, sets, without_kernel_choices
@@ -205,6 +205,10 @@ def test_update_from_another_recorded_state(felix_node: Node, old: Recording, re
     arguments = recording.arguments(tmp_path)
     if recording.folder.name == WITH_IPV6:
         arguments["families"] = list(FAMILIES)
+    # A file does not show whether a kind is empty or was not read, so the modules would keep its rules.
+    for module in (floating_ip, service_loop_block):
+        result = felix_node.module(module=module, allow_empty=True, **arguments)
+        assert not result.get("failed"), result["msg"]
     run(felix_node, **arguments)
     assert_recorded(felix_node, recording)
     assert run(felix_node, **arguments) == {}
