@@ -292,7 +292,8 @@ def test_each_batch_gets_the_current_endpoints_and_nothing_else(fleet: Fleet) ->
     variables = {**PLAN, "nodenet_current_endpoints": True, "kube_nat_masquerade_all": True, "node_persistence": False,
                  "nodenet_max_service_loss_percent": 50}
     planned = fleet.playbook("plan", **variables).ok()
-    assert "node[1-2] kube_nat_chains rules +1 endpoints: default/web0:http moved on node[1-2]" in planned.flat
+    assert "masquerade_all false → true" in planned.flat
+    assert "rules +1 endpoints: default/web0:http moved on node[1-2]" in planned.flat
     shutil.rmtree(fleet.folder / ".nodenet/snapshots")
 
     before = fleet.saves()
