@@ -148,3 +148,12 @@ def test_chains_of_the_kubelet_stay_after_removal(kube_node: Node) -> None:
     remaining = [line for line in kube_node.save("ipv4").splitlines() if "KUBE-" in line]
     assert {re.search(r"KUBE-[A-Z-]+", line).group() for line in remaining} == {  # type: ignore[union-attr]
         "KUBE-IPTABLES-HINT", "KUBE-KUBELET-CANARY", "KUBE-FIREWALL"}
+
+
+def test_foreign_chains_whose_names_begin_with_kube_stay(kube_node):
+    rule = "-A KUBE-ROUTER-INPUT -s 192.0.2.99/32 -j ACCEPT"
+    for table in ("filter", "nat"):
+        kube_node.load("ipv4", f"*{table}\n:KUBE-ROUTER-INPUT - [0:0]\n{rule}\nCOMMIT\n")
+    for arguments in ({"services": [], "endpoint_slices": [], "allow_empty": True}, {"state": "absent"}):
+        assert kube_node.module(**arguments)["changed"]
+        assert kube_node.save("ipv4").count(rule) == 2
