@@ -189,7 +189,7 @@
   new: 'return name.startswith("KUBE") or name in fixed'
 - what: Healing restores nothing
   scenario: persistence
-  file: plugins/module_utils/node/healing/heal.py
+  file: plugins/module_utils/agent/healing/heal.py
   old: "if _is_damaged(state_dir, log):"
   new: "if False:"
 - what: The kubelet starts before the rules are restored
@@ -209,17 +209,17 @@
   new: "when: false"
 - what: The timer of a guard expires too late
   scenario: commit_confirm
-  file: plugins/module_utils/node/commit_confirm/timer.py
+  file: plugins/module_utils/agent/commit_confirm/timer.py
   old: "--on-active={armed.deadline - armed.since:.0f}"
   new: "--on-active=86400"
 - what: A guard is lost when the node restarts
   scenario: commit_confirm
-  file: plugins/module_utils/node/commit_confirm/timer.py
+  file: plugins/module_utils/agent/commit_confirm/timer.py
   old: "        _write_boot_unit(state_dir, armed.agent)\n"
   new: ""
 - what: A run writes while the guard of another run is armed
   scenario: commit_confirm
-  file: plugins/module_utils/node/commit_confirm/guard.py
+  file: plugins/module_utils/agent/commit_confirm/guard.py
   old: "if armed.run_id != run_id:"
   new: "if False:"
 - what: The role node does not save the configuration of services
@@ -229,7 +229,7 @@
   new: "kube_nat_remember: false"
 - what: A rollback does not restore the rules
   scenario: node
-  file: plugins/module_utils/node/commit_confirm/rollback.py
+  file: plugins/module_utils/agent/commit_confirm/rollback.py
   old: "*guard.ROLLING_BACK)\n    restored = carry_out(steps, log)"
   new: "*guard.ROLLING_BACK)\n    restored = []"
 - what: All nodes are in one batch
@@ -244,7 +244,7 @@
   new: "return str(id(modules))"
 - what: Changes of the cluster are ignored after the first update
   scenario: follow
-  file: plugins/module_utils/node/follow/updater.py
+  file: plugins/module_utils/agent/follow/updater.py
   old: "if not compare and self._input == new_input:"
   new: "if not compare and self._input:"
 - what: systemd does not start the killed program again
@@ -304,17 +304,17 @@
   new: "writes = changed"
 - what: A module ignores the guard of another run
   tests: tests/integration/test_guard.py
-  file: plugins/module_utils/node/commit_confirm/guard.py
+  file: plugins/module_utils/agent/commit_confirm/guard.py
   old: "if armed.run_id != run_id:"
   new: "if False:"
 - what: A rollback restores nothing
   tests: tests/integration/test_guard.py
-  file: plugins/module_utils/node/commit_confirm/rollback.py
+  file: plugins/module_utils/agent/commit_confirm/rollback.py
   old: "*guard.ROLLING_BACK)\n    restored = carry_out(steps, log)"
   new: "*guard.ROLLING_BACK)\n    restored = []"
 - what: A confirmation discards the snapshot
   tests: tests/integration/test_guard.py
-  file: plugins/module_utils/node/commit_confirm/confirm.py
+  file: plugins/module_utils/agent/commit_confirm/confirm.py
   old: "state_dir.move(guard.SNAPSHOT, guard.PREVIOUS_SNAPSHOT)"
   new: "pass"
 - what: The playbook does not roll back after a failed probe
@@ -324,7 +324,7 @@
   new: "when: false"
 - what: The healer does not notice a flush
   tests: tests/integration/test_heal.py
-  file: plugins/module_utils/node/healing/heal.py
+  file: plugins/module_utils/agent/healing/heal.py
   old: "if _is_damaged(state_dir, log):"
   new: "if False:"
 - what: Flows to a removed endpoint stay

@@ -14,9 +14,9 @@ from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE, AuditRequest, pack
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import STATE, AuditRequest, pack
 from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot, explain_step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import has_members

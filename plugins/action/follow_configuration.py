@@ -13,8 +13,8 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.filter.api_access import api_access
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.options import parse_options, split_address
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError, without_credentials
-from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.options import parse_options, split_address
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import FOLLOW_OPTIONS
 from ansible_collections.metal.nodenet.plugins.modules.follow_configuration import DOCUMENTATION

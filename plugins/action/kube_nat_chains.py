@@ -14,8 +14,8 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, CACHE_SUFFIX
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost

@@ -16,12 +16,9 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import FAILED, Finding, finding, verdict_of
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import read_file
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import (
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
     BOTH,
     AuditRequest,
     audit_node,
@@ -29,6 +26,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit impo
     public_result,
     unpack,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import FAILED, Finding, verdict_of
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.modules.node_audit import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.busy import audit_collected, audit_with_changes

@@ -18,7 +18,7 @@ from ansible.plugins.action import ActionBase
 from ansible.release import __version__ as ansible_version
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import format_age
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import BROKEN, UNKNOWN
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, UNKNOWN
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT, PLAN
 from ansible_collections.metal.nodenet.plugins.modules.plan_report import DOCUMENTATION

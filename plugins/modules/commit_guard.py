@@ -223,9 +223,9 @@ status:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_guard import STATES, run
-from ansible_collections.metal.nodenet.plugins.module_utils.node.node_agent import agent_arguments
-from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import exit_with
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.commit_guard import STATES, run
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_agent import agent_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import exit_with
 
 
 def main() -> None:

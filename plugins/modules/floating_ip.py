@@ -247,9 +247,9 @@ failed_command:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.module import FLOATING_IP
-from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import run_module
 
 
 def main() -> None:

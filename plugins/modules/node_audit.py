@@ -103,13 +103,13 @@ import gc
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import (
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
     AuditRequest,
     audit_node,
     pack,
     unpack,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import exit_with
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import exit_with
 
 
 def main() -> None:

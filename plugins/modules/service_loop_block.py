@@ -223,9 +223,9 @@ failed_command:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.module import SERVICE_LOOP_BLOCK
-from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import run_module
 
 
 def main() -> None:

@@ -17,6 +17,7 @@ import tempfile
 import time
 from pathlib import Path
 
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, audit_node
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import read_text
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.desired import ipvs_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SETS
@@ -30,7 +31,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.l
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.iptables import read_iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipvs import read_ipvsadm
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.nftables import read_nftables
-from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import AuditRequest, audit_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))

@@ -10,7 +10,7 @@ import re
 from pathlib import Path
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.node.packet_trace import trace_packet
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_packet
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import WATCH, LogEntry, key_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.window import Window

@@ -13,6 +13,8 @@ from typing import Any, NamedTuple
 from unittest import mock
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import modules
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.session import run_session
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import with_one_file
@@ -21,8 +23,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import ipset_restore_input, plan_sets
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
-from ansible_collections.metal.nodenet.plugins.module_utils.node import modules
-from ansible_collections.metal.nodenet.plugins.module_utils.node.session import run_session
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns, ModuleDefinition
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions

@@ -13,6 +13,7 @@ from typing import Any, NamedTuple
 from unittest import mock
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips import chains as floating_ips
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips import objects as floating_ip_objects
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
@@ -53,7 +54,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import same_rule
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, parse
-from ansible_collections.metal.nodenet.plugins.module_utils.node.modules import MODULES
 from fuzz import clusters
 from fuzz.budget import counted, fuzzed
 from fuzz.hostile import JINJA, RESTORE, SHELL, damaged

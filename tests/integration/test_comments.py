@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import exit_with
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import (
     chain_titles,
     port_hash,
@@ -15,7 +16,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import service_in
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.foreign_rules import takes_packets
-from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import exit_with
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import with_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_markdown, format_table

@@ -11,10 +11,10 @@ import time
 from pathlib import Path
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store import Store
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster import api_client
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess, ApiClient
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Resource, Watcher
-from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.store import Store
 from support.agent import Agent
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.cluster_api import TOKEN, cluster_api

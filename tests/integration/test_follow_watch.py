@@ -14,8 +14,8 @@ from pathlib import Path
 from queue import Queue
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store import Store
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster import api_client, watch
-from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.store import Store
 from support.balancer import balancer
 from support.builders import service
 from support.cluster_api import HOST, PORT, TOKEN, ClusterApi, cluster_api, serve

@@ -230,8 +230,8 @@ def steps_until(limit: int, action: Callable[[], object], monkeypatch: pytest.Mo
 @pytest.mark.slow
 def test_a_confirmation_that_was_killed_before_any_step_is_finished(
         nft_agent: Agent, tmp_path: Path, monkeypatch: pytest.MonkeyPatch, how: str) -> None:
-    from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import confirm as confirmation
-    from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import guard
+    from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import confirm as confirmation
+    from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
 
     agent = nft_agent
     prepare(agent)
@@ -267,7 +267,7 @@ def test_a_confirmation_that_was_killed_before_any_step_is_finished(
 @pytest.mark.slow
 def test_arming_that_was_killed_before_any_step_leaves_no_guard_or_a_complete_one(
         nft_agent: Agent, monkeypatch: pytest.MonkeyPatch) -> None:
-    from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import rollback, timer
+    from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import rollback, timer
 
     agent = nft_agent
     old = prepare(agent)

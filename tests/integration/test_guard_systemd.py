@@ -8,7 +8,7 @@ from __future__ import annotations
 from pathlib import Path
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm import timer
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import timer
 from support.agent import Agent
 from support.guarded import NEW, OLD, run
 from support.shims import Shims

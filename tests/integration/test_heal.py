@@ -15,8 +15,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive import agent_archive
 from support.agent import Agent, read_only

@@ -14,8 +14,8 @@ from pathlib import Path
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
-from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import AuditRequest, pack, unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, pack, unpack
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
 from support.connections import LONG, SHORT
 from support.neighbours import add_docker, add_flannel, add_local_dns, load_firewall

@@ -14,8 +14,8 @@ import time
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
-from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import STATE, AuditRequest, pack, unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE, AuditRequest, pack, unpack
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, node_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import WATCH, LogEntry, key_of

@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, read_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet, read_groups
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import audit_page, plan_page

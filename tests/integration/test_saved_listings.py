@@ -9,6 +9,7 @@ import re
 from pathlib import Path
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_packet, trace_state
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import parse_save
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import plan_table
@@ -16,7 +17,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipsets import read_ipsets
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.iptables import read_iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.nftables import read_nftables
-from ansible_collections.metal.nodenet.plugins.module_utils.node.packet_trace import trace_packet, trace_state
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from conformance.cases import all_cases
 

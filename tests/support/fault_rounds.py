@@ -12,7 +12,7 @@ import tempfile
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.node import packet_trace
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import packet_trace
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 
 from support.connections import LONG, SHORT, Arrival

@@ -16,7 +16,7 @@ from http.client import HTTPResponse
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.node.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
 
 from support.agent import Agent
 from support.cluster_api import HOST, Cluster, ClusterApi, cluster_api

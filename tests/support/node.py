@@ -25,8 +25,8 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.testing import patch_module_args
-from ansible_collections.metal.nodenet.plugins.module_utils.node import result_cache
-from ansible_collections.metal.nodenet.plugins.module_utils.node.run_module import WARNINGS
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import result_cache
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import WARNINGS
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
 _CLONE_NEWNET = 0x40000000

@@ -11,9 +11,9 @@ import shutil
 import tarfile
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.options import FollowOptions, read_options
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputFile
-from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.options import FollowOptions, read_options
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import read_collected

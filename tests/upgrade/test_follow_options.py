@@ -8,8 +8,8 @@ from __future__ import annotations
 import json
 from pathlib import Path
 
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.options import FollowOptions, read_options
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess
-from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.options import FollowOptions, read_options
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 
 

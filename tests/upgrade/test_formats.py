@@ -17,16 +17,16 @@ from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.action.follow_configuration import configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link, Route
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.node.follow.followed import FollowedObjects
-from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir

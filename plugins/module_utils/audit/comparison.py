@@ -15,11 +15,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends impor
     audit_context,
     old_felix_chains,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosis import diagnose
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.unread import with_checked_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import MissingKindError
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (

@@ -10,7 +10,8 @@ from collections.abc import Iterable, Iterator, Mapping
 from datetime import datetime, timezone
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import CODES, Finding, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import code_of
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import (
     CHANGED,

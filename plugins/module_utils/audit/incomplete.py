@@ -14,9 +14,10 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosis import diagnose, sysctl_findings
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, missing_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose, sysctl_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, cluster_for

@@ -4,7 +4,7 @@
 """Options of the modules for Felix's managers, as typed and validated values.
 
 Each field is the module option of the same name. To add an option, add a field here, use it in the ``chains.py`` of its
-manager, and add it to ``node/arguments.py`` and to its documentation in ``plugins/modules``. Options of all
+manager, and add it to ``commands/arguments.py`` and to its documentation in ``plugins/modules``. Options of all
 managers belong to ``CalicoOptions`` and :func:`calico_arguments`, and the doc fragment ``calico`` describes them.
 
 Invalid values raise ``ValueError`` with the option and the value.

@@ -71,7 +71,7 @@ class DataplanePlan(RunPlan, Protocol):
         """Return the rules before and after a run that also carries out this plan."""
 
     def markers(self) -> dict[str, Any]:
-        """Return what is missing after a flush; see ``node/healing/markers.py``."""
+        """Return what is missing after a flush; see ``agent/healing/markers.py``."""
 
     def changed_services(self) -> list[str]:
         """Return the service ports whose chains change."""

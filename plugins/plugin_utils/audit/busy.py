@@ -15,9 +15,7 @@ from functools import lru_cache, partial
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
-from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import (
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
     BOTH,
     STATE,
     STATE_ON_DRIFT,
@@ -25,6 +23,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit impo
     concerns_services,
     public_result,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import counted

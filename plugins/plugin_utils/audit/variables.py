@@ -9,10 +9,10 @@ from collections.abc import Callable, Collection
 from typing import Any, NamedTuple
 
 from ansible.module_utils.parsing.convert_bool import boolean
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.node.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_options
 
 KUBE_PROXY = "kube_nat_chains"

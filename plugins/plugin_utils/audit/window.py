@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, markers
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, cluster_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState

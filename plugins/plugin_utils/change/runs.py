@@ -15,8 +15,8 @@ from datetime import datetime, timezone
 from statistics import median_low
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.guard import ROLLED_BACK, format_time
-from ansible_collections.metal.nodenet.plugins.module_utils.node.commit_confirm.history import ARMED
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import ROLLED_BACK, format_time
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.history import ARMED
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_RUN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private

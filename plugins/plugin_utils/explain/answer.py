@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.connection_probe import CONNECTED, FAILED, SILENT
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.node.connection_probe import CONNECTED, FAILED, SILENT
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import (
     FAILS,

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from ipaddress import ip_address, ip_network
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.intent import is_policy
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import is_policy
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.balancer import IPVS_TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (

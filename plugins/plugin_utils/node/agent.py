@@ -8,7 +8,7 @@ from __future__ import annotations
 import tempfile
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.node.installed_agent import AGENT_OUTDATED
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import AGENT_OUTDATED
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import AGENT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive import agent_archive
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir

@@ -20,12 +20,12 @@ _PACKAGES = ("ansible_collections", "metal", "nodenet", "plugins")
 _MAIN = b"""import sys
 
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import
-from ansible_collections.metal.nodenet.plugins.module_utils.node.cli import main
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import main
 
 sys.exit(main())
 """
 #: The only file that imports Ansible, which a node does not have.
-_EXCLUDED = os.path.join("node", "run_module.py")
+_EXCLUDED = os.path.join("commands", "run_module.py")
 _SHEBANG = b"#!/usr/bin/env python3\n"
 _EPOCH = (1980, 1, 1, 0, 0, 0)
 

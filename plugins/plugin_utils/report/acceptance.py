@@ -9,9 +9,9 @@ from collections.abc import Collection, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import (
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     BROKEN,
-    CODES,
     DIFFERS,
     ERROR,
     FAILED,

@@ -12,9 +12,10 @@ from datetime import datetime
 from pathlib import Path
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import (
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     BROKEN,
-    CODES,
     DIFFERS,
     DRIFT,
     ERROR,
@@ -27,12 +28,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings impor
     WARNING,
     Finding,
     cause_key,
-    finding,
     merge_subjects,
     verdict_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ModuleResult, read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 

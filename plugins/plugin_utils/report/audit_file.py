@@ -11,8 +11,9 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding, finding
-from ansible_collections.metal.nodenet.plugins.module_utils.node.node_audit import pack, unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack, unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, format_summary, in_order

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import BROKEN, NOTE
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, finding_line, format_summary
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import warnings_section
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts

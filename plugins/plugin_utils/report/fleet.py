@@ -14,10 +14,11 @@ from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import UNKNOWN, Finding, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
-from ansible_collections.metal.nodenet.plugins.module_utils.node.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import change_keys, stored_review
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of

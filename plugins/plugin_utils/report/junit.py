@@ -10,13 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 from xml.etree import ElementTree
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import (
-    FAILED,
-    INFO,
-    NOT_COMPARED,
-    OK,
-    VERDICTS,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import FAILED, INFO, NOT_COMPARED, OK, VERDICTS
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import CHANGES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, finding_line

@@ -9,7 +9,7 @@ import re
 
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import CODES
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import RoleVariables
 from support.fleet import TOP
 

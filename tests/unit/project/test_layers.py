@@ -15,15 +15,17 @@ _INSIDE = _PACKAGE + "module_utils."
 
 #: The topmost layer is first. Files and folders of one line do not import each other.
 _LAYERS = (
-    ("node",),
+    ("commands",),
+    ("agent",),
     ("audit",),
+    ("diagnosis",),
     ("kube_proxy", "felix"),
     ("cluster", "reconcile"),
     ("runtime_files",),
     ("state_dir", "trace"),
     ("stored", "node_state"),
     ("netfilter",),
-    ("messages", "memo", "files", "_zip_import"),
+    ("finding", "messages", "memo", "files", "_zip_import"),
 )
 
 

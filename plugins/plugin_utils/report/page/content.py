@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, format_summary
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_options

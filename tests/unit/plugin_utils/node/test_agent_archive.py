@@ -21,5 +21,5 @@ def test_sources_are_compiled_once(tmp_path):
     done = subprocess.run([sys.executable, "-I", "-S", "-c", PRINT_COMPILED, tmp_path / "nodenet.pyz", "--help"],
                           capture_output=True, text=True, check=True)
     counts = Counter(line.partition("/module_utils/")[2] for line in done.stderr.splitlines())
-    assert counts["node/cli.py"] == 1
+    assert counts["commands/cli.py"] == 1
     assert {name for name, count in counts.items() if count > 1} <= {"", "__init__.py", "_zip_import.py"}

@@ -9,7 +9,7 @@ from itertools import combinations
 from xml.etree import ElementTree
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.findings import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import (
     audit_fails_on,

@@ -1,0 +1,62 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Confirm a run that has a guard.
+
+This is separate from ``rollback.py`` because every module loads it: a run first finishes an interrupted confirmation.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, history, timer
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import ArmedGuard
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+
+
+def confirm(state_dir: StateDir, armed: ArmedGuard) -> None:
+    """Keep the new state. Raises ``StateError`` after the deadline."""
+    if armed.expired:
+        raise StateError(f"the time of run {armed.run_id} was over at {guard.format_time(armed.deadline)}, so the node "
+                         "rolls back. Arm a new guard and run again.")
+    state_dir.move(guard.ARMED, guard.CONFIRMED)
+    finish_confirmation(state_dir)
+
+
+def finish_confirmation(state_dir: StateDir) -> None:
+    """Do everything that follows a confirmation, or what an interrupted confirmation has left to do."""
+    confirmed = state_dir.read_json(*guard.CONFIRMED)
+    if confirmed is None:
+        return
+    run_id = str(confirmed.get("run_id"))
+    for name in state_dir.names(PENDING):
+        configuration = last_applied.read(state_dir, PENDING, name.rpartition(".")[0])
+        if configuration is not None and configuration.params is None:
+            state_dir.remove(APPLIED, name)
+            state_dir.remove(PENDING, name)
+        else:
+            state_dir.move((PENDING, name), (APPLIED, name))
+    has_written = state_dir.exists(*guard.WRITTEN)
+    history.add(state_dir, history.Run(run_id, confirmed.get("since", 0.0),
+                                       guard.CONFIRMATION if has_written else history.UNCHANGED))
+    if has_written:
+        if state_dir.exists(*guard.SNAPSHOT):
+            state_dir.move(guard.SNAPSHOT, guard.PREVIOUS_SNAPSHOT)
+        state_dir.move(guard.WRITTEN, guard.PREVIOUS_WRITTEN)
+    timer.stop(state_dir, str(confirmed.get("timer")), run_id)
+    guard.write_outcome(state_dir, run_id, guard.CONFIRMATION, "confirmed")
+    state_dir.remove(*guard.CONFIRMED)
+    remove_guard_files(state_dir)
+
+
+def remove_guard_files(state_dir: StateDir) -> None:
+    """Remove the files of a guard that is not armed any more, or that was interrupted before it was armed."""
+    if state_dir.exists(*guard.ARMED) or state_dir.exists(*guard.CONFIRMED):
+        return
+    for folder in (APPLIED, PENDING, GUARD, PREVIOUS):
+        state_dir.remove_unfinished(folder)
+    for name in state_dir.names(PENDING):
+        state_dir.remove(PENDING, name)
+    state_dir.remove(*guard.WRITTEN)
+    state_dir.remove(*guard.SNAPSHOT)

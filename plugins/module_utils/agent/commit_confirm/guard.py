@@ -1,0 +1,187 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The guard of a node: which run has armed it, and which modules may write meanwhile."""
+
+from __future__ import annotations
+
+import re
+import shlex
+import time
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import agent_path
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import FOLLOW_STATUS, read_runtime_file
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+
+#: Exists while a guard is armed.
+ARMED = (GUARD, "armed.json")
+#: Exists while a confirmation is in progress.
+CONFIRMED = (GUARD, "confirmed.json")
+#: Exists while the last confirmed run is being rolled back.
+ROLLING_BACK = (GUARD, "rolling-back.json")
+#: The same, and its name in a state directory with the first form of version 1 (see ``stored/version_1.py``).
+ROLLING_BACK_FILES = (ROLLING_BACK, (GUARD, "returning.json"))
+#: How the last run with a guard ended.
+LAST = (GUARD, "last.json")
+#: The state before the run that is armed, and the modules that have changed it since.
+SNAPSHOT = (GUARD, "snapshot.json")
+WRITTEN = (GUARD, "written.json")
+#: The same for the last confirmed run.
+PREVIOUS_SNAPSHOT = (PREVIOUS, "snapshot.json")
+PREVIOUS_WRITTEN = (PREVIOUS, "written.json")
+
+#: Outcomes of a run with a guard.
+CONFIRMATION = "confirmed"
+ROLLED_BACK = "rolled_back"
+
+_RUN_ID = re.compile(r"[A-Za-z0-9][A-Za-z0-9_.-]{0,63}")
+_FIELDS: dict[str, Any] = {"run_id": str, "since": (int, float), "deadline": (int, float), "timer": str, "agent": str,
+                           "controller": str}
+
+
+class ArmedGuard(NamedTuple):
+    """A guard that is armed. Times are seconds since the epoch."""
+
+    run_id: str
+    since: float
+    deadline: float
+    #: What waits for the deadline: ``systemd`` or ``process``.
+    timer: str
+    #: The path of the node agent that rolls back.
+    agent: str
+    #: User and host that armed the guard.
+    controller: str = ""
+
+    @property
+    def expired(self) -> bool:
+        """Return True after the deadline."""
+        return time.time() >= self.deadline
+
+    def describe(self) -> str:
+        """Return the run, who armed the guard, and the times."""
+        controller = f" from {self.controller}" if self.controller else ""
+        return f"run {self.run_id}{controller} since {format_time(self.since)}, until {format_time(self.deadline)}"
+
+    def as_result(self, state_dir: StateDir) -> dict[str, Any]:
+        """Return the guard as modules do."""
+        return {"run_id": self.run_id, "armed_since": format_time(self.since), "deadline": format_time(self.deadline),
+                "timer": self.timer, "controller": self.controller, "state_dir": state_dir.path}
+
+
+def format_time(seconds: float) -> str:
+    """Return a time for people: ``2026-11-29 23:04:05 UTC``."""
+    return time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(seconds))
+
+
+def check_run_id(run_id: str) -> None:
+    """Raise ``ValueError`` if a run id cannot be part of a systemd unit's name."""
+    if not _RUN_ID.fullmatch(run_id):
+        raise ValueError(f"run id {run_id!r} is not valid. Use up to 64 letters, digits, '_', '.' and '-', and start "
+                         "with a letter or digit.")
+
+
+def read_armed(state_dir: StateDir) -> ArmedGuard | None:
+    """Return the guard that is armed. Raises ``StateError`` if its file is damaged."""
+    found = state_dir.read_json(*ARMED)
+    if found is None:
+        return None
+    for field, kind in _FIELDS.items():
+        if not isinstance(found.get(field), kind):
+            raise StateError(f"{state_dir.file(*ARMED)} is damaged: {field} is {found.get(field)!r}")
+    return ArmedGuard(**{field: found[field] for field in _FIELDS})
+
+
+def begin_write(state_dir: StateDir, run_id: str | None, module: str) -> None:
+    """Check that a module may write now, and note that it does. Call this under the lock, before the first change.
+
+    ``run_id``: the run's guard, if it has one. Raises ``StateError`` if the module must not write.
+    """
+    check_no_rollback(state_dir)
+    armed = read_armed(state_dir)
+    if armed is None:
+        if run_id is not None:
+            raise StateError(f"guard: {why_not_armed(state_dir, run_id)}")
+        return
+    if armed.run_id != run_id:
+        raise StateError(f"guard: {guarded_by(state_dir, armed)}")
+    if armed.expired:
+        raise StateError(f"guard: the time of run {run_id} was over at {format_time(armed.deadline)}. The node is "
+                         "about to roll back. Arm a new guard and run again.")
+    modules = read_modules(state_dir, WRITTEN) if state_dir.exists(*WRITTEN) else []
+    if module not in modules:
+        state_dir.write_json({"modules": [*modules, module]}, *WRITTEN)
+
+
+def is_rolling_back(state_dir: StateDir) -> bool:
+    """Return True if a rollback of the last confirmed run has begun and not ended."""
+    return any(state_dir.exists(*path) for path in ROLLING_BACK_FILES)
+
+
+def check_no_rollback(state_dir: StateDir) -> None:
+    """Raise ``StateError`` if a rollback of the last confirmed run was interrupted."""
+    if is_rolling_back(state_dir):
+        raise StateError("the rollback of the last confirmed run was interrupted on this node. To finish it, run on "
+                         f"the node: {_agent_command(state_dir, 'restore')}")
+
+
+def read_modules(state_dir: StateDir, path: tuple[str, str]) -> list[str]:
+    """Return the modules that ``WRITTEN`` or ``PREVIOUS_WRITTEN`` names. Raises ``StateError`` if it is damaged."""
+    names = (state_dir.read_json(*path) or {}).get("modules")
+    if not isinstance(names, list) or not all(name in MODULE_ORDER for name in names):
+        raise StateError(f"{state_dir.file(*path)} is missing or damaged: it must name the modules that changed rules, "
+                         f"and modules is {names!r}")
+    return names
+
+
+def guarded_by(state_dir: StateDir, armed: ArmedGuard) -> str:
+    """Return the message for a run that must wait for the guard of another run."""
+    future = ("That time is over, but the node has not rolled back yet" if armed.expired else
+              "Unless that run is confirmed by then, the node rolls back")
+    return (f"this node is guarded by {armed.describe()}. {future}. To roll back now, run on the node: "
+            f"{_agent_command(state_dir, 'roll-back', '--run', armed.run_id)}")
+
+
+def _agent_command(state_dir: StateDir, *words: str) -> str:
+    return shlex.join(["sudo", "python3", agent_path(state_dir), "--state-dir", state_dir.path, *words])
+
+
+def why_not_armed(state_dir: StateDir, run_id: str) -> str:
+    """Return the message for a run that has no guard."""
+    outcome, at, reason = last_outcome(state_dir, run_id)
+    if outcome == ROLLED_BACK:
+        return f"run {run_id} was rolled back at {at} ({reason}). The node has its old state."
+    if outcome == CONFIRMATION:
+        return f"run {run_id} was confirmed at {at}, so its guard is no longer armed."
+    return f"run {run_id} has no guard armed on this node. Arm one with commit_guard first."
+
+
+def last_outcome(state_dir: StateDir, run_id: str) -> tuple[str, str, str]:
+    """Return how a run with a guard ended: outcome, time and reason. They are empty if another run ended since."""
+    found = state_dir.read_json(*LAST)
+    if found is None or found.get("run_id") != run_id:
+        return "", "", ""
+    return str(found.get("outcome")), str(found.get("at")), str(found.get("reason"))
+
+
+def write_outcome(state_dir: StateDir, run_id: str, outcome: str, reason: str) -> None:
+    """Store how a run ended."""
+    state_dir.write_json({"run_id": run_id, "outcome": outcome, "at": format_time(time.time()), "reason": reason},
+                         *LAST)
+
+
+def status(state_dir: StateDir) -> dict[str, Any]:
+    """Return the status of the node, as ``commit_guard`` and the node agent show it."""
+    armed = read_armed(state_dir)
+    return {
+        "guard": armed.as_result(state_dir) if armed else None,
+        "last": state_dir.read_json(*LAST),
+        "written": state_dir.exists(*WRITTEN),
+        "unfinished": ["confirmation"] * state_dir.exists(*CONFIRMED) + ["rollback"] * is_rolling_back(state_dir),
+        "applied": [name.partition(".")[0] for name in state_dir.names(APPLIED)],
+        "pending": [name.partition(".")[0] for name in state_dir.names(PENDING)],
+        "previous": state_dir.exists(*PREVIOUS_SNAPSHOT),
+        "follow": read_runtime_file(FOLLOW_STATUS) or None,
+    }

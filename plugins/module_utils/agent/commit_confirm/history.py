@@ -1,0 +1,105 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The runs that have had a guard on this node, oldest first. Their order does not depend on the clock."""
+
+from __future__ import annotations
+
+import os
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import GUARD, PREVIOUS, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+
+HISTORY = (GUARD, "history.json")
+
+#: Outcomes besides those in ``guard``: not ended yet; confirmed without a change; confirmed, and rolled back later.
+ARMED = "armed"
+UNCHANGED = "unchanged"
+UNDONE = "undone"
+
+_LENGTH = 20
+#: A confirmation moves its snapshot at most this many seconds before it writes ``last.json``.
+_CONFIRMATION_SECONDS = 10
+
+
+class Run(NamedTuple):
+    """One run on this node."""
+
+    #: Empty for a run whose name is lost: releases without a history kept only the name of the last run.
+    run_id: str
+    #: When its guard was armed, in seconds since the epoch by the node's clock.
+    since: float
+    outcome: str
+
+
+def read(state_dir: StateDir) -> list[Run]:
+    """Return the runs that have ended. Raises ``StateError`` if a file is damaged."""
+    try:
+        runs = [Run(str(run["run_id"]), float(run["since"]), str(run["outcome"]))
+                for run in (state_dir.read_json(*HISTORY) or {"runs": []})["runs"]]
+    except (KeyError, TypeError, ValueError) as error:
+        raise StateError(f"{state_dir.file(*HISTORY)} is damaged: {error!r}") from None
+    # A release without a history, or the timer that it has started, notes a run only in last.json.
+    last = state_dir.read_json(*guard.LAST)
+    if last and all(run.run_id != last.get("run_id") for run in runs):
+        ended, outcome = _modified(state_dir, *guard.LAST), str(last.get("outcome"))
+        if outcome == guard.CONFIRMATION and ended - _modified(state_dir, PREVIOUS) > _CONFIRMATION_SECONDS:
+            outcome = UNCHANGED
+        runs.append(Run(str(last.get("run_id")), ended, outcome))
+    if last_change(runs) is None and state_dir.exists(*guard.PREVIOUS_SNAPSHOT):
+        runs.insert(0, Run("", _modified(state_dir, *guard.PREVIOUS_SNAPSHOT), guard.CONFIRMATION))
+    return runs
+
+
+def last_change(runs: list[Run]) -> Run | None:
+    """Return the last confirmed run that changed the node. The snapshot in ``previous`` is the state before it."""
+    return next((run for run in reversed(runs) if run.outcome in (guard.CONFIRMATION, UNDONE)), None)
+
+
+def add(state_dir: StateDir, run: Run) -> None:
+    """Note that a run has ended. Call this before its other files change. A repeated call adds nothing."""
+    runs = read(state_dir)
+    if runs and (runs[-1].run_id, runs[-1].since) == (run.run_id, run.since):
+        if run.outcome == UNCHANGED:
+            # An interrupted confirmation has already moved the list of the modules that wrote.
+            return
+        runs.pop()
+    # A run without changes stays only while last.json may name it.
+    _write(state_dir, [*(earlier for earlier in runs[:-1] if earlier.outcome != UNCHANGED), *runs[-1:], run])
+
+
+def mark_undone(state_dir: StateDir) -> None:
+    """Note that the last confirmed run has been rolled back."""
+    runs = read(state_dir)
+    change = last_change(runs)
+    _write(state_dir, [run._replace(outcome=UNDONE) if run is change else run for run in runs])
+
+
+def as_result(state_dir: StateDir) -> list[dict[str, Any]]:
+    """Return the runs as ``commit_guard`` does: with the one that is armed, and without those that changed nothing."""
+    runs, armed = read(state_dir), guard.read_armed(state_dir)
+    confirming = state_dir.read_json(*guard.CONFIRMED)
+    if confirming and state_dir.exists(*guard.WRITTEN):
+        runs.append(Run(confirming["run_id"], confirming["since"], guard.CONFIRMATION))
+    if armed:
+        runs.append(Run(armed.run_id, armed.since, ARMED))
+    change = last_change(runs) if confirming or state_dir.exists(*guard.PREVIOUS_SNAPSHOT) else None
+    return [{"run_id": run.run_id, "since": run.since,
+             "outcome": guard.ROLLED_BACK if run.outcome == UNDONE else run.outcome,
+             "has_snapshot": run.outcome == ARMED or run is change}
+            for run in runs if run.outcome != UNCHANGED]
+
+
+def _write(state_dir: StateDir, runs: list[Run]) -> None:
+    change = last_change(runs)
+    kept = [run for run in runs[:-_LENGTH] if run is change] + runs[-_LENGTH:]
+    state_dir.write_json({"runs": [run._asdict() for run in kept]}, *HISTORY)
+
+
+def _modified(state_dir: StateDir, *parts: str) -> float:
+    try:
+        return os.stat(state_dir.file(*parts)).st_mtime
+    except OSError:
+        return 0.0

@@ -1,0 +1,228 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Arm a guard, and roll a node back: a run that is not confirmed, or the last confirmed one.
+
+A program can be killed at any moment, so every change of the state directory is one rename or one removal:
+
+- *Arm*: write the snapshot, then ``armed.json``, then start the timer. Without ``armed.json`` there is no guard.
+- *Confirm*: rename ``armed.json`` to ``confirmed.json``. From then on the new state stays. The next program under the
+  lock finishes what is left: last-applied configurations, previous state, timer.
+- *Roll back*: restore the rules, then remove ``armed.json``, then the other files. As long as ``armed.json`` exists,
+  the rollback can start again from the beginning.
+
+All functions need the lock, except ``roll_back_unattended``, which takes it.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Sequence
+from functools import partial
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, history, timer
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import (
+    finish_confirmation,
+    remove_guard_files,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import ArmedGuard
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.snapshot import (
+    read_snapshot,
+    take_snapshot,
+    write_snapshot,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.steps import (
+    Step,
+    carry_out,
+    plan_steps,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_to_completion
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
+
+Log = Callable[[str], None]
+
+#: Seconds to wait for the xtables lock in a rollback without a user.
+LOCK_TIMEOUT = 30
+
+#: An unattended rollback that fails is tried again: number of tries, and seconds between them.
+_TRIES = 20
+_RETRY_SECONDS = 5.0
+#: Seconds that an unattended rollback waits for a run that is still writing.
+_WAIT_FOR_RUN = 600.0
+#: Seconds between two checks of a waiting process whether its guard is still armed.
+_CHECK_SECONDS = 0.5
+
+
+def arm(state_dir: StateDir, run_id: str, timeout: int, agent: str, controller: str, lock_timeout: int) -> ArmedGuard:
+    """Take a snapshot and start the timer. No guard may be armed. Raises ``NetfilterError``."""
+    remove_guard_files(state_dir)
+    # A damaged history must stop the run now, and not in its confirmation.
+    history.read(state_dir)
+    write_snapshot(state_dir, take_snapshot(state_dir, lock_timeout), guard.SNAPSHOT)
+    now = time.time()
+    armed = ArmedGuard(run_id, now, now + timeout, timer.available_timer(), agent, controller)
+    if guard.last_outcome(state_dir, run_id)[0]:
+        state_dir.remove(*guard.LAST)
+    state_dir.write_json(armed._asdict(), *guard.ARMED)
+    try:
+        timer.start(state_dir, armed)
+    except NetfilterError:
+        state_dir.remove(*guard.ARMED)
+        timer.stop(state_dir, armed.timer, run_id)
+        remove_guard_files(state_dir)
+        raise
+    return armed
+
+
+def plan_rollback(state_dir: StateDir, lock_timeout: int, rebooted: bool = False) -> list[Step]:
+    """Return the steps that undo the run that is armed. There are none if no module has written.
+
+    ``rebooted``: see ``plan_steps``. Raises ``NetfilterError``.
+    """
+    snapshot = read_snapshot(state_dir, guard.SNAPSHOT)
+    if snapshot is None:
+        raise StateError(f"{state_dir.file(*guard.SNAPSHOT)} is missing, so the old state is unknown")
+    modules = guard.read_modules(state_dir, guard.WRITTEN) if state_dir.exists(*guard.WRITTEN) else []
+    return plan_steps(snapshot, modules, KernelState(lock_timeout), rebooted) if modules or rebooted else []
+
+
+def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, lock_timeout: int = LOCK_TIMEOUT,
+              rebooted: bool = False) -> None:
+    """Undo the run that is armed. Raises ``NetfilterError`` if that fails. The guard stays armed then."""
+    log(f"rolling back run {armed.run_id}: {reason}")
+    restored = carry_out(plan_rollback(state_dir, lock_timeout, rebooted), log)
+    for action in (partial(history.add, state_dir, history.Run(armed.run_id, armed.since, guard.ROLLED_BACK)),
+                   partial(guard.write_outcome, state_dir, armed.run_id, guard.ROLLED_BACK, reason),
+                   partial(state_dir.remove, *guard.ARMED),
+                   partial(timer.stop, state_dir, armed.timer, armed.run_id),
+                   partial(remove_guard_files, state_dir)):
+        try:
+            action()
+        except StateError as error:
+            # The node has its old rules, which matters most. Another rollback would change nothing.
+            log(f"warning: {error}")
+    log(f"run {armed.run_id} is rolled back; restored: {', '.join(restored) or 'nothing, because nothing had changed'}")
+
+
+def plan_previous(state_dir: StateDir, lock_timeout: int) -> tuple[list[Step], list[Configuration]]:
+    """Return what undoes the last confirmed run: steps, and the last-applied configurations to restore.
+
+    Raises ``NetfilterError``, also if no run that changed the node was confirmed.
+    """
+    previous = read_snapshot(state_dir, guard.PREVIOUS_SNAPSHOT)
+    if previous is None:
+        raise StateError("there is no previous state to roll back to: no run that changed this node was confirmed "
+                         f"({state_dir.file(*guard.PREVIOUS_SNAPSHOT)} does not exist)")
+    modules = guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
+    configurations = [previous.applied.get(module, Configuration(module, None)) for module in modules
+                      if last_applied.read(state_dir, APPLIED, module) != previous.applied.get(module)]
+    return plan_steps(previous, modules, KernelState(lock_timeout)), configurations
+
+
+def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_TIMEOUT) -> None:
+    """Undo the last confirmed run. Raises ``NetfilterError`` if that fails. ``finish`` does the rest then."""
+    steps, configurations = plan_previous(state_dir, lock_timeout)
+    state_dir.write_json({"since": time.time()}, *guard.ROLLING_BACK)
+    restored = carry_out(steps, log)
+    for configuration in configurations:
+        last_applied.store(state_dir, configuration)
+    restored += describe_configurations(configurations)
+    for path in guard.ROLLING_BACK_FILES:
+        state_dir.remove(*path)
+    try:
+        history.mark_undone(state_dir)
+    except StateError as error:
+        log(f"warning: {error}")
+    log(f"the last confirmed run is rolled back; restored: {', '.join(restored) or 'nothing'}")
+
+
+def describe_configurations(configurations: Sequence[Configuration]) -> list[str]:
+    """Return the texts with which a result lists restored configurations."""
+    return [f"last-applied configuration of {one.module}" for one in configurations]
+
+
+def finish(state_dir: StateDir, log: Log, reason: str) -> None:
+    """Finish everything that was interrupted, and roll back a run that is armed.
+
+    Call this after a reboot, or if a timer did not roll back in time, which may also be due to a reboot.
+    """
+    if state_dir.exists(*guard.CONFIRMED):
+        log("finishing an interrupted confirmation")
+        finish_confirmation(state_dir)
+    armed = guard.read_armed(state_dir)
+    if armed is not None:
+        roll_back(state_dir, armed, reason, log, rebooted=True)
+    if guard.is_rolling_back(state_dir):
+        log("finishing the interrupted rollback of the last confirmed run")
+        roll_back_previous(state_dir, log)
+    remove_guard_files(state_dir)
+
+
+def roll_back_unattended(state_dir: StateDir, run_id: str, log: Log, deadline: float | None = None) -> bool:
+    """Roll back a run if its guard is armed. Return False if that failed in all tries.
+
+    ``deadline``: first wait until then (seconds since the epoch). This is the process that replaces a systemd timer.
+    """
+    state_dir.check_versions()
+    if deadline is None:
+        return run_to_completion(lambda tell: _try_to_roll_back(state_dir, run_id, None, tell), log)
+    # The clock may be set meanwhile, so use the monotonic one.
+    end = time.monotonic() + deadline - time.time()
+    return run_to_completion(lambda tell: not _wait_for_deadline(state_dir, run_id, deadline, end)
+                             or _try_to_roll_back(state_dir, run_id, deadline, tell), log)
+
+
+def _wait_for_deadline(state_dir: StateDir, run_id: str, deadline: float, end: float) -> bool:
+    """Sleep until ``end`` of the monotonic clock. Return False as soon as this guard is not armed any more."""
+    while _read_armed(state_dir, run_id, deadline):
+        remaining = end - time.monotonic()
+        if remaining <= 0:
+            return True
+        time.sleep(min(remaining, _CHECK_SECONDS))
+    return False
+
+
+def _read_armed(state_dir: StateDir, run_id: str, deadline: float | None) -> ArmedGuard | None:
+    """Return the guard of a run if it is armed. With a damaged file, it is.
+
+    ``deadline``: that of the guard. One that is armed again for the same run has another, and a timer of its own.
+    """
+    try:
+        armed = guard.read_armed(state_dir)
+    except NewerFormatError:
+        raise
+    except StateError:
+        now = time.time()
+        return ArmedGuard(run_id, now, deadline or now, timer.available_timer(), agent="")
+    return armed if armed and armed.run_id == run_id and deadline in (None, armed.deadline) else None
+
+
+def _try_to_roll_back(state_dir: StateDir, run_id: str, deadline: float | None, log: Log) -> bool:
+    for remaining in reversed(range(_TRIES)):
+        try:
+            with locked(state_dir, f"rollback of run {run_id}", _WAIT_FOR_RUN):
+                armed = _read_armed(state_dir, run_id, deadline)
+                if armed is not None:
+                    roll_back(state_dir, armed, _reason(armed), log)
+                else:
+                    log(f"run {run_id} has no guard armed, so there is nothing to roll back")
+                    finish_confirmation(state_dir)
+                return True
+        except NetfilterError as error:
+            log(f"the rollback of run {run_id} FAILED: {error}")
+        if remaining:
+            log(f"trying again in {_RETRY_SECONDS:g} seconds")
+            time.sleep(_RETRY_SECONDS)
+    return False
+
+
+def _reason(armed: ArmedGuard) -> str:
+    if armed.expired:
+        return f"not confirmed until {guard.format_time(armed.deadline)}"
+    return "requested by the user"

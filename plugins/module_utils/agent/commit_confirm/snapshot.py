@@ -1,0 +1,115 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Snapshots: everything that the modules own on a node, and their last-applied configurations, as a JSON file."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.owned import TABLES, OwnedState
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.tables import read_tables
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
+    AUTO,
+    CurrentRules,
+    IptablesTools,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
+    FAMILIES,
+    CurrentSet,
+    Table,
+    Tables,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_APPLIED
+
+
+class FamilySnapshot(NamedTuple):
+    """What the modules own in one address family."""
+
+    #: By backend. Besides owned chains, the tables have the built-in and shared chains, for the position of our rules.
+    tables: Mapping[str, Tables]
+    sets: Mapping[str, CurrentSet]
+
+
+class Snapshot(NamedTuple):
+    """The state to which a rollback returns."""
+
+    families: Mapping[str, FamilySnapshot]
+    #: The last-applied configurations by module.
+    applied: Mapping[str, Configuration]
+    #: The text of kube-proxy's table in nftables by family, None if there was none.
+    tables: Mapping[str, str | None] = {}
+
+
+def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
+    """Read the current state of the node. Raises ``NetfilterError``."""
+    families = {}
+    node = KernelState(lock_timeout)
+    tools = find_all_tools(node)
+    for family in node.families(include_disabled=True):
+        owned = OwnedState(family)
+        current = read_rules(node, family, AUTO) if family in tools else []
+        families[family] = FamilySnapshot({one.tool.backend: owned.select(one.dump.tables) for one in current},
+                                          node.sets(sorted(owned.sets), needed=False))
+    return Snapshot(families, {one.module: one for one in last_applied.read_all(state_dir)}, read_tables(node))
+
+
+def find_all_tools(node: NodeState) -> dict[str, IptablesTools]:
+    """Return the iptables tools by family. A node may lack those for IPv6, and in nftables mode all of them."""
+    tools = {}
+    for family in FAMILIES:
+        try:
+            tools[family] = node.tools(family)
+        except BackendError as error:
+            if not error.missing:
+                raise
+    return tools
+
+
+def read_rules(node: NodeState, family: str, backend: str) -> list[CurrentRules]:
+    """Read the rules of a family on this backend, or with ``AUTO`` on all backends that have Kubernetes rules."""
+    return node.rules(family, backend, TABLES, allow_both=True)
+
+
+def write_snapshot(state_dir: StateDir, snapshot: Snapshot, path: tuple[str, str]) -> None:
+    """Write a snapshot to a file of the state directory."""
+    families = {family: {
+        "tables": {backend: {name: {"chains": table.chains, "policies": table.policies}
+                             for name, table in tables.items() if table.chains}
+                   for backend, tables in content.tables.items()},
+        "sets": {name: {"type": one.type, "family": one.family, "maxelem": one.maxelem, "members": sorted(one.members),
+                        "references": one.references, "unreadable": one.unreadable}
+                 for name, one in content.sets.items()},
+    } for family, content in snapshot.families.items()}
+    applied = {module: LAST_APPLIED.stamp(one.to_json()) for module, one in snapshot.applied.items()}
+    state_dir.write_json({"families": families, "applied": applied, "nftables": dict(snapshot.tables)}, *path)
+
+
+def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None:
+    """Read a snapshot; None if there is none. Raises ``StateError`` if the file is damaged."""
+    found, file = state_dir.read_json(*path), state_dir.file(*path)
+    if found is None:
+        return None
+    try:
+        families = {family: FamilySnapshot(
+            {backend: {name: _read_table(table) for name, table in tables.items()}
+             for backend, tables in content["tables"].items()},
+            {name: CurrentSet(**{**one, "members": frozenset(one["members"])})
+             for name, one in content["sets"].items()},
+        ) for family, content in found["families"].items()}
+        return Snapshot(families, {module: Configuration.from_json(LAST_APPLIED.read(content, file), file, module)
+                                   for module, content in found["applied"].items()}, dict(found["nftables"]))
+    except (KeyError, TypeError, ValueError, AttributeError) as error:
+        raise StateError(f"{file} is damaged: {error!r}") from None
+
+
+def _read_table(content: Mapping[str, Any]) -> Table:
+    return Table(dict(content["chains"]), dict(content["policies"]))

@@ -1,0 +1,218 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The steps of a rollback: compare a snapshot with the current state, and undo the changes."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from typing import NamedTuple, Union
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.owned import TABLES, OwnedState
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.snapshot import (
+    FamilySnapshot,
+    Snapshot,
+    find_all_tools,
+    read_rules,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.tables import TableStep, plan_tables
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names as felix_names
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import stale_flows_between
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows import stale_flows
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
+    BackendError,
+    FlowError,
+    NetfilterError,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
+    AUTO,
+    CurrentRules,
+    IptablesTools,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
+    IPV4,
+    DesiredState,
+    DesiredTable,
+    Tables,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs, set_diffs
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import SetChange, undo_sets
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo import undo
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import (
+    finish_cleanup,
+    merge_selectors,
+    recorded_selectors,
+    start_cleanup,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import (
+    FamilyState,
+    PlannedChange,
+    changed_chains,
+    undo_change,
+)
+
+
+class RollbackStep(NamedTuple):
+    """The rollback of one family on one backend. False if nothing differs from the snapshot."""
+
+    #: The change to undo, from the snapshot to the current state.
+    change: PlannedChange
+    #: What must be written to undo it.
+    plan: FamilyPlan
+    sets: list[SetChange]
+    #: Flows that will be stale.
+    stale_flows: list[FlowSelector]
+
+    def __bool__(self) -> bool:
+        return bool(self.plan) or bool(self.sets)
+
+    @property
+    def label(self) -> str:
+        """Return the family, and the backend if both have rules."""
+        return self.change.state.current.label
+
+    def names(self) -> list[str]:
+        """Return what the step changes: tables, and ``sets``."""
+        return [f"{self.label} {name}" for name in (
+            *(table.table for table in self.plan.tables if table), *(["sets"] if self.sets else []))]
+
+    def diff(self, limit: int) -> list[dict[str, str]]:
+        """Return the changes in the form that modules return."""
+        return [*set_diffs(self.sets, self.label, limit), *rule_diffs(self.plan, {}, self.label, limit)]
+
+    def carry_out(self, notes: list[str]) -> list[str]:
+        """Undo the change; see ``undo_change``."""
+        return undo_change(self.change, notes)
+
+    def describe_remaining(self) -> str:
+        """Return what still differs after a failure."""
+        return _describe_remaining(self.change)
+
+
+#: One step of a rollback.
+Step = Union[RollbackStep, TableStep]
+
+
+def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState, rebooted: bool = False) -> list[Step]:
+    """Return the steps that restore what these modules own. Reads the node and writes nothing.
+
+    What other modules own stays as it is, because kube-proxy or Felix may manage it. ``rebooted``: the node may have
+    lost all rules. Then also restore what another module owns, if nothing of it exists. Raises ``NetfilterError``.
+    """
+    tools = find_all_tools(node)
+    if IPV4 in snapshot.families and snapshot.families[IPV4].tables:
+        # This fails if the node has lost its iptables since the snapshot.
+        tools[IPV4] = node.tools(IPV4)
+    families = dict.fromkeys((*snapshot.families, *node.families(include_disabled=True)))
+    steps: list[Step] = [step for family in families if family in tools for step in _plan_family(
+        node, tools[family], snapshot.families.get(family, FamilySnapshot({}, {})), modules, rebooted)]
+    tables = plan_tables(node, snapshot.tables, modules, rebooted)
+    # If the mode of kube-proxy has changed since, the old rules must be complete before the new ones are removed.
+    return [*tables, *steps] if any(snapshot.tables.values()) else [*steps, *tables]
+
+
+def _plan_family(node: NodeState, tools: IptablesTools, snapshot: FamilySnapshot, modules: Collection[str],
+                 rebooted: bool) -> Iterator[RollbackStep]:
+    family = tools.family
+    current = {one.tool.backend: one for one in read_rules(node, family, AUTO)}
+    if rebooted:
+        modules = [name for name in MODULES
+                   if name in modules or not _exists(OwnedState(family, (name,)), current.values(), node)]
+    owned = OwnedState(family, modules)
+    for backend, tables in snapshot.tables.items():
+        if backend not in current and any(owned.chains(tables).values()):
+            if backend not in tools.by_backend:
+                raise BackendError(f"{family}: the old rules were in backend {backend}, which this node no longer has")
+            current.update({one.tool.backend: one for one in read_rules(node, family, backend)})
+    changes = owned.set_changes(snapshot.sets, [*snapshot.tables.values(), *(one.dump.tables
+                                                                             for one in current.values())])
+    # First remove rules from backends that had none in the snapshot. The backends of a family share its sets: restore
+    # sets before all rules, and remove sets after all rules.
+    ordered = sorted(current.values(), key=lambda one: one.tool.backend in snapshot.tables)
+    for one in ordered:
+        own_changes = [change for change in changes if one is (ordered[0] if change.before else ordered[-1])]
+        yield _plan_step(owned, one, snapshot.tables.get(one.tool.backend, {}), own_changes, node)
+
+
+def _exists(owned: OwnedState, current: Iterable[CurrentRules], node: NodeState) -> bool:
+    """Return True if the node has any owned chain or set."""
+    return (any(chains for one in current for chains in owned.chains(one.dump.tables).values())
+            or bool(node.sets(sorted(owned.sets), needed=False)))
+
+
+def _plan_step(owned: OwnedState, current: CurrentRules, before: Tables, changes: list[SetChange],
+               node: NodeState) -> RollbackStep:
+    now = current.dump.tables
+    plan = owned.plan_between(before, now)
+    sets = node.sets((change.name for change in changes), needed=any(change.before for change in changes))
+    # A node without the ipset tool has no sets, and must not need the tool to remove them.
+    changes = [change for change in changes if change.before is not None or change.name in sets]
+    tables = {name: DesiredTable({}, (), lambda _chain: False) for name in TABLES}
+    state = FamilyState(current, DesiredState(owned.family, tables), sets, Ipset())
+    undo_plan = undo(plan, now)
+    return RollbackStep(PlannedChange(state, plan, changes), undo_plan, undo_sets(changes, sets),
+                        _stale_flows(owned, now, before, node) if undo_plan else [])
+
+
+def _stale_flows(owned: OwnedState, now: Tables, before: Tables, node: NodeState) -> list[FlowSelector]:
+    old, new = owned.chains(now), owned.chains(before)
+    floating_ips = [chains.get("nat", {}).get(felix_names.FIP_DNAT, ()) for chains in (old, new)]
+    return [*stale_flows(old, new, owned.family, node.addresses(), {}),
+            *stale_flows_between(floating_ips[0], floating_ips[1], owned.family)]
+
+
+def describe_steps(steps: Sequence[Step]) -> list[str]:
+    """Return the tables that the steps change, such as ``ipv4 nat``, and ``ipv4 sets``."""
+    return [name for step in steps for name in step.names()]
+
+
+def diff_steps(steps: Sequence[Step], limit: int) -> list[dict[str, str]]:
+    """Return the diff of the steps, in the form that modules return."""
+    return [entry for step in steps for entry in step.diff(limit)]
+
+
+def carry_out(steps: Sequence[Step], log: Callable[[str], None]) -> list[str]:
+    """Write the steps. Return what was restored, as ``describe_steps`` does.
+
+    A step that fails does not stop the others. Raises ``NetfilterError`` afterwards, with what still differs.
+    """
+    restored: list[str] = []
+    failures: list[str] = []
+    # One step may remove a frontend that another one restores with endpoints.
+    selectors = sorted((one for step in steps for one in step.stale_flows), key=lambda one: bool(one.keep))
+    stale = merge_selectors(recorded_selectors(), selectors)
+    start_cleanup(stale)
+    for step in [one for one in steps if one]:
+        notes: list[str] = []
+        try:
+            restored += step.carry_out(notes)
+        except NetfilterError as error:
+            failures.append(f"{step.label}: {error}. Still different: {step.describe_remaining()}")
+        for note in notes:
+            log(f"{step.label}: {note}")
+    if failures:
+        raise NetfilterError("the old state was NOT fully restored: " + "; ".join(failures))
+    try:
+        deleted = finish_cleanup(stale)
+        if deleted:
+            log(f"deleted {deleted} stale flows")
+    except FlowError as error:
+        log(f"warning: {error}")
+    return restored
+
+
+def _describe_remaining(change: PlannedChange) -> str:
+    state = change.state
+    try:
+        plan = undo(change.plan, state.current.tool.save(TABLES).tables)
+        sets = undo_sets(change.sets, state.ipset.read(one.name for one in change.sets))
+    except NetfilterError as error:
+        return f"unknown, because the node cannot be read: {error}"
+    names = [f"{table} {chain}" for table, chain in changed_chains(plan.tables)] + [f"set {one.name}" for one in sets]
+    more = f" and {len(names) - 10} more" if len(names) > 10 else ""
+    return ", ".join(names[:10]) + more or "nothing"

@@ -1,0 +1,135 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The timer that rolls a node back at the deadline of its guard: a systemd timer, or a process without systemd.
+
+Neither is a child of the run that starts it. So the rollback also happens if the run, the connection or the controller
+has died.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import sys
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import ARMED, ArmedGuard
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import (
+    find_tool,
+    run_tool,
+    start_detached,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import LOG, StateDir, write_atomically
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+
+SYSTEMD = "systemd"
+PROCESS = "process"
+
+_UNITS = "/etc/systemd/system"
+_BOOT_UNIT = "nodenet-guard.service"
+_WANTS = "multi-user.target.wants"
+
+_BOOT_UNIT_TEXT = """\
+# Written by metal.nodenet.commit_guard. This unit exists only while a guard is armed.
+[Unit]
+Description=Roll back an unconfirmed change of the node's iptables rules
+ConditionPathExists={armed}
+RequiresMountsFor={state_dir}
+# After all services that may flush or load rules at boot.
+After=network-pre.target firewalld.service ufw.service nftables.service netfilter-persistent.service iptables.service
+Before=kubelet.service
+
+[Service]
+Type=oneshot
+ExecStart={python} {agent} --state-dir {state_dir} restore
+
+[Install]
+WantedBy=multi-user.target
+"""
+
+
+def available_timer() -> str:
+    """Return ``systemd`` if it runs on this node and in this network namespace, otherwise ``process``."""
+    try:
+        same_namespace = os.stat("/proc/self/ns/net").st_ino == os.stat("/proc/1/ns/net").st_ino
+    except OSError:
+        return PROCESS
+    if same_namespace and os.path.isdir("/run/systemd/system") and find_tool("systemd-run"):
+        return SYSTEMD
+    return PROCESS
+
+
+def start(state_dir: StateDir, armed: ArmedGuard) -> None:
+    """Have the node agent roll back at the deadline. Raises ``NetfilterError``."""
+    argv = [_python(), armed.agent, "--state-dir", state_dir.path, "roll-back", "--run", armed.run_id]
+    if armed.timer == SYSTEMD:
+        _write_boot_unit(state_dir, armed.agent)
+        run_tool([find_tool("systemd-run") or "systemd-run", f"--unit={_unit(armed.run_id)}",
+                  f"--on-active={armed.deadline - armed.since:.0f}",
+                  "--timer-property=AccuracySec=1s", "--property=Restart=on-failure",
+                  "--property=RestartSec=5s", "--collect", *argv])
+    else:
+        start_detached([*argv, "--deadline", repr(armed.deadline)], state_dir.file(LOG))
+
+
+def stop(state_dir: StateDir, timer: str, run_id: str) -> None:
+    """Remove the systemd timer and the boot unit. A process ends by itself when the guard is no longer armed."""
+    if timer != SYSTEMD:
+        return
+    # The timer does not exist any more if its own service is calling.
+    with contextlib.suppress(ToolError):
+        run_tool([find_tool("systemctl") or "systemctl", "stop", _unit(run_id) + ".timer"])
+    remove_boot_unit(state_dir)
+
+
+def reload_systemd() -> None:
+    """Make systemd forget a removed boot unit, which it has loaded if the node rebooted while a guard was armed."""
+    if available_timer() == SYSTEMD:
+        with contextlib.suppress(ToolError):
+            run_tool([find_tool("systemctl") or "systemctl", "daemon-reload"])
+
+
+def _unit(run_id: str) -> str:
+    return f"nodenet-guard-{run_id}"
+
+
+def _python() -> str:
+    if not sys.executable:
+        raise StateError("the path of the Python interpreter is unknown, so no timer can start the node agent")
+    return sys.executable
+
+
+def _write_boot_unit(state_dir: StateDir, agent: str) -> None:
+    text = _BOOT_UNIT_TEXT.format(armed=_escape(state_dir.file(*ARMED)), state_dir=_escape(state_dir.path),
+                                  python=_escape(_python(), "the Python interpreter"), agent=_escape(agent))
+    folder = os.path.join(_UNITS, _WANTS)
+    try:
+        os.makedirs(folder, mode=0o755, exist_ok=True)
+        write_atomically(os.path.join(_UNITS, _BOOT_UNIT), text.encode(), 0o644)
+        with contextlib.suppress(FileExistsError):
+            os.symlink(os.path.join("..", _BOOT_UNIT), os.path.join(folder, _BOOT_UNIT))
+    except OSError as error:
+        raise NetfilterError(f"{os.path.join(_UNITS, _BOOT_UNIT)} cannot be written, so the node would not roll back "
+                             f"after a reboot: {error.strerror}") from None
+
+
+def _escape(path: str, what: str = "state_dir") -> str:
+    """Escape a path for a unit file. Raises ``StateError`` for characters that would need quotes."""
+    if any(char.isspace() or char in "\"'\\;" for char in path):
+        raise StateError(f"{what}: {path!r} contains spaces or quotes. A systemd unit needs a path without them.")
+    return path.replace("%", "%%").replace("$", "$$")
+
+
+def remove_boot_unit(state_dir: StateDir) -> None:
+    """Remove the boot unit, unless it belongs to another state directory."""
+    path = os.path.join(_UNITS, _BOOT_UNIT)
+    try:
+        with open(path, encoding="utf-8") as file:
+            if f"--state-dir {_escape(state_dir.path)} " not in file.read():
+                return
+    except (OSError, StateError):
+        return
+    for name in (os.path.join(_UNITS, _WANTS, _BOOT_UNIT), path):
+        with contextlib.suppress(OSError):
+            os.unlink(name)

@@ -1,0 +1,52 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads and records what a run may inherit from earlier runs.
+
+Rules do not tell whether kube-proxy or a task chose an option. So each run that may write records the options that it
+was given. The record is in ``/run``, which lasts as long as the rules, and it only grows, because a rollback can bring
+back the rules of any earlier run. The last-applied configuration has the same information for the time after a reboot.
+"""
+
+from __future__ import annotations
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
+from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, PENDING, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
+
+
+def last_configuration(state_dir: StateDir, module: str, guarded: bool = False) -> Configuration:
+    """Return the configuration of the last run. A damaged file counts as none. Raises ``NewerFormatError``."""
+    try:
+        stored = ((last_applied.read(state_dir, PENDING, module) if guarded else None)
+                  or last_applied.read(state_dir, APPLIED, module))
+    except NewerFormatError:
+        raise
+    except StateError:
+        stored = None
+    return stored or Configuration(module, None)
+
+
+def read_earlier_runs(state_dir: StateDir, module: str, guarded: bool = False) -> EarlierRuns:
+    """Return what a run may inherit from earlier runs of its module. Raises ``NewerFormatError``."""
+    stored, recorded = last_configuration(state_dir, module, guarded), _recorded(module)
+    if stored.params is None:
+        return EarlierRuns({}, recorded)
+    explicit = recorded if stored.explicit is None else frozenset(stored.explicit)
+    return EarlierRuns({name: value for name, value in stored.params.items() if name not in explicit},
+                       recorded | explicit)
+
+
+def record_run(module: str, found: Detection) -> None:
+    """Record the explicit options of a run whose desired state the node now has."""
+    recorded = _recorded(module)
+    names = recorded.difference(found.adopted).union(found.explicit) if found.params["state"] == "present" else set()
+    if names != recorded:
+        write_runtime_file(f"explicit-{module}", {"options": sorted(names)} if names else {})
+
+
+def _recorded(module: str) -> frozenset[str]:
+    return frozenset(read_runtime_file(f"explicit-{module}").get("options", ()))

@@ -1,0 +1,306 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""``nodenet.pyz follow``: watch the cluster, and keep this node's rules up to date."""
+
+from __future__ import annotations
+
+import os
+import signal
+import sys
+import threading
+import time
+from collections.abc import Callable, Sequence
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import finish_confirmation
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.conntrack_timeouts import set_timeouts
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.garbage import GarbageCollector
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.handover import PROXY_PORTS, PortHandover
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.health_checks import HealthChecks
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.http_messages import Respond
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.http_servers import HttpServers
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.markers import with_lasting_markers
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.options import (
+    FollowOptions,
+    read_options,
+    split_address,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.resources import (
+    KINDS,
+    Objects,
+    applied_objects,
+    follows_cluster,
+    needed_resources,
+    own_node_name,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.schedule import Schedule
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.statistics import Statistics
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store import Store, Trigger
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.systemd import notify
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.updater import KUBE_PROXY, ModuleUpdater
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import MarkerCheck
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import lock_time, locked
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiClient
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Watcher
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import (
+    FOLLOW_STATUS,
+    running,
+    write_runtime_file,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, FOLLOW, StateDir
+
+Log = Callable[[str], None]
+
+#: Seconds that an update waits for a second change, and then for each further one.
+_FIRST_PAUSE, _GROUP_PAUSE = 0.001, 0.02
+#: The program notices within so many seconds that another run has changed the node.
+_LONGEST_WAIT = 1.0
+#: Seconds for which a thread that computes may delay the one that starts a tool. Python's default is 0.005.
+_SWITCH_INTERVAL = 0.0002
+#: The legacy tools copy a whole table several times. With huge pages (glibc 2.35), they have far fewer page faults.
+_TOOL_TUNABLES = "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432"
+
+
+def follow(state_dir: StateDir, log: Log) -> bool:
+    """Follow the cluster until a signal stops the program. Raises ``NetfilterError`` if it cannot start."""
+    options = read_options(state_dir)
+    with running(FOLLOW):
+        _Follower(state_dir, options, log).run()
+    return True
+
+
+class _Follower:
+    def __init__(self, state_dir: StateDir, options: FollowOptions, log: Log) -> None:
+        self._state_dir, self._options, self._log = state_dir, options, log
+        self._store = Store(options.max_service_loss_percent, log, options.loss_confirmation_period)
+        self._followed = FollowedObjects(state_dir, log)
+        self._schedule = Schedule(options.min_sync_period, options.sync_period, time.monotonic())
+        self._updaters: dict[str, ModuleUpdater] = {}
+        self._statistics = Statistics(self._store, 2 * options.sync_period, self._count_rules)
+        servers = HttpServers(log)
+        self._handover = PortHandover(servers, log)
+        self._handover.check()
+        self._health_checks = HealthChecks(servers, lambda: self._statistics.healthy)
+        self._serve(servers, options.healthz_bind_address, self._statistics.health)
+        self._serve(servers, options.metrics_bind_address, self._statistics.metrics)
+        self._stopped = threading.Event()
+        #: The kinds that each module needs, and its error.
+        self._kinds: dict[str, Sequence[str]] = {}
+        self._errors: dict[str, str] = {}
+        #: When the changes that are not applied yet happened in the cluster.
+        self._trigger_times: list[Trigger] = []
+        #: When this program has locked the state directory.
+        self._lock_time = 0
+        #: The kinds that start with the objects of the previous process.
+        self._resumed: set[str] = set()
+        self._timeouts_error = ""
+
+    def run(self) -> None:
+        for number in (signal.SIGTERM, signal.SIGINT):
+            signal.signal(number, self._stop)
+        garbage = GarbageCollector()
+        sys.setswitchinterval(_SWITCH_INTERVAL)
+        os.environ.setdefault("GLIBC_TUNABLES", _TOOL_TUNABLES)
+        threading.Thread(target=self._handover.run, args=(self._stopped.wait,), daemon=True, name="handover").start()
+        self._set_timeouts()
+        self._watch(self._configurations())
+        if not self._store.collections:
+            self._log("warning: there is nothing to follow. Apply the rules from a cluster file with remember: true")
+        notify("READY=1")
+        program = os.path.realpath(sys.argv[0])
+        while not self._stopped.is_set():
+            self._wait()
+            now = time.monotonic()
+            check = self._schedule.seconds_until_check(now) <= 0 or (
+                self._has_other_run() and self._schedule.seconds_until_update(now) <= 0)
+            if not self._stopped.is_set() and (
+                    check or self._is_pending() and self._schedule.seconds_until_update(now) <= 0):
+                self._wait_for_group()
+                self._update(check)
+                if check:
+                    self._followed.save_if_due()
+                    self._set_timeouts()
+                garbage.collect(may_take_long=check)
+            notify("WATCHDOG=1")
+            if program != os.path.realpath(sys.argv[0]):
+                self._log("another version of this program was installed. systemd starts it")
+                break
+        self._followed.save()
+        write_runtime_file(FOLLOW_STATUS, {})
+        self._log("stopped. The rules stay as they are")
+
+    def _stop(self, *_signal: object) -> None:
+        self._stopped.set()
+        with self._store.changed:
+            self._store.changed.notify_all()
+
+    def _serve(self, servers: HttpServers, address: str, respond: Respond) -> None:
+        try:
+            if address:
+                host, port = split_address(address)
+                servers.open(host, port, respond, address, is_proxy_port=port in PROXY_PORTS)
+        except ValueError as error:
+            self._log(f"warning: {error}")
+
+    def _set_timeouts(self) -> None:
+        try:
+            set_timeouts(self._options.conntrack_timeouts)
+        except OSError as error:
+            if str(error) != self._timeouts_error:
+                self._log(f"warning: conntrack_timeouts cannot be set: {error}")
+            self._timeouts_error = str(error)
+
+    def _has_other_run(self) -> bool:
+        """Return whether another program of the collection may have written rules since the last update."""
+        return lock_time(self._state_dir) not in (0, self._lock_time)
+
+    def _is_pending(self) -> bool:
+        """Return whether there are changes to apply, and at least one module has all objects that it needs."""
+        return bool(self._store.queued or self._errors) and any(map(self._store.is_complete, self._kinds.values()))
+
+    def _wait(self) -> None:
+        """Wait until an update or a check is due. Without pending changes, the first change ends this."""
+        now = time.monotonic()
+        seconds = min(_LONGEST_WAIT, self._schedule.seconds_until_check(now))
+        with self._store.changed:
+            pending = self._is_pending()
+            if pending:
+                seconds = min(seconds, self._schedule.seconds_until_update(now))
+            if seconds > 0:
+                self._store.changed.wait_for(lambda: self._stopped.is_set() or not pending and self._is_pending(),
+                                             seconds)
+
+    def _wait_for_group(self) -> None:
+        """Wait until no more changes arrive, at most ``min_sync_period``: many objects often change at once."""
+        end, count, pause = time.monotonic() + self._options.min_sync_period, -1, _FIRST_PAUSE
+        while count != self._store.changes and time.monotonic() < end:
+            count = self._store.changes
+            self._stopped.wait(pause)
+            pause = _GROUP_PAUSE
+
+    def _configurations(self) -> list[Configuration]:
+        return [one for one in last_applied.read_all(self._state_dir) if one.params is not None]
+
+    def _watch(self, configurations: Sequence[Configuration]) -> None:
+        """Start to watch all resources that the configurations need, unless they are watched already."""
+        missing = [one for one in needed_resources(configurations) if one.kind not in self._store.collections]
+        self._store.node_name = own_node_name(configurations)
+        followed = self._followed.read(configurations) if missing else {}
+        applied = applied_objects(configurations, self._log) if any(one.kind not in followed for one in missing) else []
+        self._resumed.update(one.kind for one in missing if one.kind in followed)
+        for resource in missing:
+            collection = self._store.add(resource.kind, followed.get(
+                resource.kind, [item for item in applied if item["kind"] == resource.kind]))
+            watcher = Watcher(ApiClient(self._options.access), resource, collection)
+            threading.Thread(target=watcher.run, args=(self._stopped.wait,), daemon=True, name=resource.kind).start()
+        self._kinds = {one.module: KINDS.get(one.module, ()) if follows_cluster(one) else () for one in configurations}
+        for one in configurations:
+            if one.module == KUBE_PROXY and one.params:
+                self._statistics.answer_as(str(one.params.get("mode")), str(one.params.get("layout")))
+
+    def _update(self, check: bool) -> None:
+        """Update the modules whose input has changed; with ``check`` also those whose rules somebody has changed."""
+        started = time.monotonic()
+        if self._store.queued:
+            self._statistics.queued(self._store.queued)
+        compare = self._has_other_run()
+        waiting: list[Configuration] = []
+        try:
+            with locked(self._state_dir, FOLLOW):
+                self._lock_time = lock_time(self._state_dir)
+                finish_confirmation(self._state_dir)
+                configurations = self._configurations()
+                self._watch(configurations)
+                # A list that arrives after this is not in the objects that the modules get.
+                missing = set(self._store.missing())
+                waiting = [one for one in configurations if missing.intersection(self._kinds[one.module])]
+                complete = [one for one in configurations if one not in waiting]
+                compare = compare or check and self._must_compare(complete, started)
+                objects, trigger_times = self._store.take()
+                self._trigger_times += trigger_times
+                for one in complete:
+                    self._report(one.module, self._update_module(one, objects, compare))
+                unknown = missing - self._resumed
+                if check:
+                    self._repair(waiting, objects, unknown)
+                if not self._errors.keys() & {one.module for one in complete}:
+                    self._followed.note(configurations, {kind: objects[kind] for kind in objects.keys() - unknown})
+            self._report("", "")
+        except NetfilterError as error:
+            self._report("", str(error))
+        now = time.monotonic()
+        if check:
+            self._schedule.checked(now)
+        self._schedule.updated(started, now, not self._errors, compare)
+        if self._errors:
+            self._statistics.failed()
+        elif any(one.module == KUBE_PROXY for one in waiting):
+            self._statistics.queued(time.time())
+        else:
+            self._statistics.updated(now - started, self._trigger_times)
+            self._trigger_times = []
+        write_runtime_file(FOLLOW_STATUS, {"updated": time.time(), "errors": self._errors,
+                                           "held_back": self._store.held_back(),
+                                           "waiting_for": self._store.missing(), "outdated": self._store.problems()})
+
+    def _repair(self, waiting: Sequence[Configuration], objects: Objects, unknown: set[str]) -> None:
+        """Restore flushed rules of modules that wait for a list: from the objects that were followed or applied last.
+
+        Intact rules stay, because they may be newer than these. ``unknown``: the kinds that were never followed.
+        """
+        flushed = self._flushed([with_lasting_markers(one) for one in waiting])
+        for one in waiting:
+            known = None if unknown.intersection(self._kinds[one.module]) else objects
+            self._report(one.module, self._update_module(one, known, True) if one.module in flushed else "")
+            # Nothing watches these rules, so the first update with live objects must read them.
+            self._updaters.pop(one.module, None)
+
+    def _update_module(self, configuration: Configuration, objects: Objects | None, compare: bool) -> str:
+        """Return the error if the update failed."""
+        module = configuration.module
+        updater = self._updaters.setdefault(module, ModuleUpdater(self._state_dir, module, self._log))
+        try:
+            updated = updater.update(configuration, objects, compare)
+        except (NetfilterError, ValueError) as error:
+            return f"NOT updated: {error}"
+        except KeyError as error:
+            return f"NOT updated: the last-applied configuration lacks the option {error}. Apply it again"
+        if updated is None:
+            return ""
+        if updated.summary:
+            self._log(f"{module}: {updated.summary} in {updated.seconds:.2f} s")
+        if updated.health_checks is not None:
+            self._health_checks.update(*updated.health_checks)
+        return ""
+
+    def _must_compare(self, configurations: Sequence[Configuration], now: float) -> bool:
+        """Return whether all rules must be read from the kernel, because they may not be those of the last update."""
+        if self._updaters and all(one.is_untouched() for one in self._updaters.values()):
+            return False
+        return bool(self._flushed(configurations)) or self._schedule.may_compare(now)
+
+    def _flushed(self, configurations: Sequence[Configuration]) -> list[str]:
+        """Return the modules whose marker rules are missing, and log these."""
+        check, flushed = MarkerCheck(), []
+        for one in configurations:
+            for text in check.missing(one.markers or {}, self._state_dir.file(APPLIED, one.module + ".json")):
+                self._log(f"{one.module}: missing: {text}")
+                flushed.append(one.module)
+        return flushed
+
+    def _report(self, module: str, error: str) -> None:
+        """Log an error of a module, and its end, once."""
+        if error != self._errors.get(module, ""):
+            self._log(f"{module}: {error or 'updated again'}".lstrip(": "))
+        if error:
+            self._errors[module] = error
+        else:
+            self._errors.pop(module, None)
+
+    def _count_rules(self) -> dict[tuple[str, str], int]:
+        updater = self._updaters.get(KUBE_PROXY)
+        return updater.count_rules() if updater else {}

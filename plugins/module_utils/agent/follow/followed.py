@@ -1,0 +1,76 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Keeps the objects that the rules were last computed from, for the next start of the program."""
+
+from __future__ import annotations
+
+import math
+import time
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.resources import Objects
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import FOLLOW, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
+
+_FILE = (FOLLOW, "followed.json")
+#: If only endpoints change, the file is written at most once in so many seconds. It can have many megabytes.
+_ENDPOINTS_PERIOD = 300.0
+
+
+class FollowedObjects:
+    """Reads and writes the file. The program also works without it."""
+
+    def __init__(self, state_dir: StateDir, log: Callable[[str], None]) -> None:
+        self._state_dir, self._log = state_dir, log
+        self._current: tuple[list[str], Objects] = ([], {})
+        self._saved: tuple[list[str], Objects] = ([], {})
+        self._saved_at = -math.inf
+        self._has_failed = False
+
+    def read(self, configurations: Sequence[Configuration]) -> dict[str, list[dict[str, Any]]]:
+        """Return the objects by kind; none if other cluster files were applied since. Raises ``NewerFormatError``."""
+        try:
+            found = self._state_dir.read_json(*_FILE)
+            if found is None or found["cluster_files"] != _cluster_files(configurations):
+                return {}
+            return {kind: [item for item in items if isinstance(item["metadata"]["name"], str)]
+                    for kind, items in found["items"].items()}
+        except NewerFormatError:
+            raise
+        except (StateError, KeyError, TypeError, AttributeError):
+            self._log(f"warning: {self._state_dir.file(*_FILE)} cannot be read, and will be replaced")
+            return {}
+
+    def note(self, configurations: Sequence[Configuration], objects: Objects) -> None:
+        """Take the objects of a successful update."""
+        self._current = _cluster_files(configurations), objects
+
+    def save_if_due(self) -> None:
+        """Write the file, unless it is recent and only its endpoints are outdated."""
+        current, saved = ((files, {**objects, "EndpointSlice": {}}) for files, objects in (self._current, self._saved))
+        if current != saved or time.monotonic() - self._saved_at > _ENDPOINTS_PERIOD:
+            self.save()
+
+    def save(self) -> None:
+        """Write the file if it is outdated."""
+        files, objects = self._current
+        # The role may have removed the folder.
+        if self._current == self._saved or not objects or not self._state_dir.exists(FOLLOW):
+            return
+        items = {kind: [item for part in namespaces.values() for item in part] for kind, namespaces in objects.items()}
+        try:
+            self._state_dir.remove_unfinished(FOLLOW)
+            self._state_dir.write_json({"cluster_files": files, "items": items}, *_FILE)
+        except StateError as error:
+            if not self._has_failed:
+                self._log(f"warning: {error}")
+            self._has_failed = True
+        else:
+            self._saved, self._saved_at, self._has_failed = self._current, time.monotonic(), False
+
+
+def _cluster_files(configurations: Sequence[Configuration]) -> list[str]:
+    return sorted({one.cluster_sha256 for one in configurations if one.cluster_sha256})

@@ -1,0 +1,103 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Which objects of the cluster the modules on this node need."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration, Params
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
+    ClusterFile,
+    node_name_of,
+    read_input,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Resource
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
+
+#: The objects of each kind by namespace.
+Objects = Mapping[str, Mapping[str, Sequence["dict[str, Any]"]]]
+
+#: The kinds from which each module computes its rules. The others need none.
+KINDS = {
+    "kube_nat_chains": ("Service", "EndpointSlice", "Node", "ServiceCIDR"),
+    "calico_masq": ("IPPool", "Node"),
+    "floating_ip": ("WorkloadEndpoint", "Pod"),
+    "service_loop_block": ("BGPConfiguration", "IPPool"),
+}
+#: A cluster with rules always has such objects, so a list without them is held back.
+ESSENTIAL_KINDS = ("Service", "EndpointSlice", "IPPool")
+#: Updates do not wait for these kinds. A server may not know them, or the token may not be allowed to read them.
+OPTIONAL_KINDS = ("ServiceCIDR",)
+
+_PROXY_NAME = "service.kubernetes.io/service-proxy-name"
+
+
+def follows_cluster(configuration: Configuration) -> bool:
+    """Return whether a module computes its rules from a cluster file, which live objects can replace."""
+    return configuration.module in KINDS and bool(configuration.params and configuration.params.get("cluster"))
+
+
+def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:
+    """Return the resources to watch, with the same selectors as kube-proxy."""
+    resources: dict[str, Resource] = {}
+    for one in configurations:
+        if one.params is None or not follows_cluster(one):
+            continue
+        name = node_name_of(one.params.get("node_name"))
+        if one.module == "kube_nat_chains":
+            resources["Service"] = Resource("Service", ("/api/v1/services",), f"!{_PROXY_NAME}")
+            resources["EndpointSlice"] = Resource("EndpointSlice", ("/apis/discovery.k8s.io/v1/endpointslices",),
+                                                  f"!service.kubernetes.io/headless,!{_PROXY_NAME}")
+            resources.setdefault("Node", Resource("Node", ("/api/v1/nodes",), field_selector=f"metadata.name={name}"))
+            if one.params.get("mode") == NFTABLES:
+                resources["ServiceCIDR"] = Resource("ServiceCIDR", ("/apis/networking.k8s.io/v1/servicecidrs",))
+        elif one.module == "floating_ip":
+            kind = "WorkloadEndpoint" if _has_workload_endpoints(one.params) else "Pod"
+            if kind == "Pod" and one.params.get("enabled") is False:
+                # The module ignores them, so the node needs no right to read them.
+                continue
+            resources[kind] = (Resource(kind, ("/apis/projectcalico.org/v3/workloadendpoints",)) if kind != "Pod"
+                               else Resource(kind, ("/api/v1/pods",), field_selector=f"spec.nodeName={name}"))
+        else:
+            resources.update((kind, _calico(kind)) for kind in KINDS[one.module] if kind != "Node")
+            if one.params.get("exclusions") == "pools_and_hosts":
+                resources["Node"] = Resource("Node", ("/api/v1/nodes",))
+    return list(resources.values())
+
+
+def own_node_name(configurations: Iterable[Configuration]) -> str:
+    """Return the name of this node, as the first module that follows the cluster has it; empty without one."""
+    return next((node_name_of(one.params.get("node_name")) for one in configurations
+                 if one.params is not None and follows_cluster(one)), "")
+
+
+def applied_objects(configurations: Sequence[Configuration], log: Callable[[str], None]) -> list[dict[str, Any]]:
+    """Return the essential objects and the Nodes that were applied last, to recognise what a list lacks."""
+    for one in configurations:
+        if one.params is not None and follows_cluster(one) and one.module == "kube_nat_chains":
+            try:
+                return [item for item in _read(one.params) if item["kind"] in (*ESSENTIAL_KINDS, "Node")
+                        and _PROXY_NAME not in (item["metadata"].get("labels") or ())]
+            except (ValueError, KeyError, TypeError) as error:
+                log(f"warning: the cluster file that was applied last cannot be read: {error}")
+    return []
+
+
+def _calico(kind: str) -> Resource:
+    name = f"{kind.lower()}s"
+    return Resource(kind, (f"/apis/crd.projectcalico.org/v1/{name}", f"/apis/projectcalico.org/v3/{name}"))
+
+
+def _has_workload_endpoints(params: Params) -> bool:
+    try:
+        return any(item.get("kind") == "WorkloadEndpoint" for item in _read(params))
+    except (ValueError, AttributeError):
+        return False
+
+
+def _read(params: Params) -> list[Any]:
+    source = ClusterFile.from_params({**params, "state": "present"})
+    return read_input(source, []) if source else []

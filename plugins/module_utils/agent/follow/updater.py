@@ -1,0 +1,171 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Update the rules of all modules whose last-applied configuration reads a cluster file, from live objects instead."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from itertools import chain
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.resources import (
+    KINDS,
+    Objects,
+    follows_cluster,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import node_name_of
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
+    health_check_addresses,
+    provider_for,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
+    health_checks,
+    read_namespaces,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
+from ansible_collections.metal.nodenet.plugins.module_utils.memo import Memo
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
+    nft_generation,
+    other_backend_fingerprint,
+    rules_fingerprint,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import describe_counts
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import RunResult, run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+
+KUBE_PROXY = "kube_nat_chains"
+#: Number of services that a log message names.
+_NAMED = 3
+
+
+class Updated(NamedTuple):
+    """The result of an update."""
+
+    #: ``default/web:http: 2 chains changed``; empty if nothing had to change.
+    summary: str
+    seconds: float
+    #: Port and number of local endpoints of each Service with a health check, and the addresses that answer. None for
+    #: other modules than that of kube-proxy.
+    health_checks: tuple[Mapping[tuple[str, str], tuple[int, int]], Sequence[str]] | None
+
+
+class ModuleUpdater:
+    """Updates the rules of one module. Remembers what it has written, so that an update needs no complete read."""
+
+    def __init__(self, state_dir: StateDir, module: str, log: Callable[[str], None]) -> None:
+        self._state_dir, self._module, self._log = state_dir, module, log
+        self._memo = Memo()
+        #: The node as the last update has left it; None if that has failed.
+        self._known: KernelState | None = None
+        #: The iptables rules after the last successful update, also while the next one runs. None in nftables mode.
+        self._rules: Sequence[CurrentRules] | None = ()
+        #: What the last successful update depended on.
+        self._input: object = None
+        #: The rules that it has left, as far as that is cheap to find out. Empty if the module also has sets, or if
+        #: another program has changed rules since the last comparison.
+        self._fingerprints: list[object] = []
+        self._warnings: set[str] = set()
+        self._health_checks: tuple[Mapping[tuple[str, str], tuple[int, int]], Sequence[str]] | None = None
+
+    def is_untouched(self) -> bool:
+        """Return whether nobody has changed the rules since the last update."""
+        return self._known is not None and bool(self._fingerprints) and self._fingerprints == self._read_fingerprints()
+
+    def update(self, configuration: Configuration, objects: Objects | None, compare: bool) -> Updated | None:
+        """Update the rules, if their input has changed since the last successful update. Otherwise return None.
+
+        Raises ``NetfilterError`` and ``ValueError``; the rules stay as they are then.
+
+        ``objects``: None for those of the cluster file that was applied last.
+        ``compare``: read all rules from the kernel, instead of relying on what the last update has left.
+        """
+        started = time.monotonic()
+        needed = ({kind: objects[kind] for kind in KINDS[self._module] if kind in objects}
+                  if objects is not None and follows_cluster(configuration) else None)
+        new_input = configuration, needed, local_addresses()
+        if not compare and self._input == new_input:
+            return None
+        params = configuration.params_for_rerun()
+        options = RunOptions.from_params(params, check_mode=False)
+        before = self._read_fingerprints() if self._known and (compare or self.is_untouched()) else []
+        known, self._known, self._input = self._known, None, None
+        warnings: list[str] = []
+        module = MODULES[self._module]
+        context = RunContext(options, module.tables, None if compare else known,
+                             applied_backends=configuration.backends())
+        if context.node is not known:
+            context.read_ahead()
+        done = run(context, partial(self._build, params, needed, context), warnings.append,
+                   partial(guard.begin_write, self._state_dir, None, self._module))
+        self._known = KernelState(options.lock_timeout)
+        for plan in done.plans:
+            plan.hand_over(self._known)
+        self._rules = None if done.plans[0].name == "nftables" else [
+            one._replace(dump=self._known.dumps(one.tool.family)[one.tool.backend]) for one in context.rules()]
+        has_sets = bool(module.absent_state(IPV4).owned_sets)
+        # On legacy, the update itself can change the fingerprints. That cannot be told from a change by another program
+        # at the same time, so the next check reads the rules.
+        self._fingerprints = before if before and not has_sets and self._read_fingerprints() == before else []
+        self._input = new_input
+        for warning in warnings:
+            if warning not in self._warnings:
+                self._log(f"{self._module}: warning: {warning}")
+        # Warnings about the node appear only if its rules are read.
+        self._warnings = {*warnings, *(self._warnings if context.node is known else ())}
+        return Updated(_summary(done), time.monotonic() - started, self._health_checks)
+
+    def count_rules(self) -> dict[tuple[str, str], int]:
+        """Return the number of kube-proxy's rules by address family and table."""
+        return {(one.tool.family, name): sum(len(rules) for chain, rules in table.chains.items()
+                                             if chain.startswith("KUBE-"))
+                for one in self._rules or () for name, table in one.dump.tables.items()}
+
+    def _build(self, params: dict[str, Any], objects: Objects | None, context: RunContext) -> Dataplane:
+        if objects is None:
+            return MODULES[self._module].build(params, None, context)
+        namespaces: dict[str, list[dict[str, Any]]] = {}
+        for by_namespace in objects.values():
+            for namespace, items in by_namespace.items():
+                namespaces.setdefault(namespace, []).extend(items)
+        if self._module != KUBE_PROXY:
+            return MODULES[self._module].build(params, [*chain(*namespaces.values()), *markers(objects)], context)
+        self._memo.start_round()
+        cluster = read_namespaces(namespaces, PROXY_VERSIONS[params["layout"]], self._memo)
+        self._health_checks = (health_checks(cluster, node_name_of(params["node_name"])),
+                               health_check_addresses(params, cluster, context))
+        return provider_for(params, cluster, [], context, self._memo)
+
+    def _read_fingerprints(self) -> list[object]:
+        """Return one value for each family; none if the kernel does not tell."""
+        try:
+            if self._rules is None:
+                return [nft_generation() - Iptables.transactions]
+            return [(rules_fingerprint(one.tool.family, one.tool.backend, MODULES[self._module].tables),
+                     other_backend_fingerprint(one.tool.family, one.tool.backend)) for one in self._rules]
+        except OSError:
+            return []
+
+
+def _summary(done: RunResult) -> str:
+    """Return which services have changed, and how many chains, rules and so on."""
+    if not done.result["changed"]:
+        return ""
+    names = done.plans[0].changed_services()
+    more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
+    services = f"{', '.join(names[:_NAMED])}{more}: " if names else ""
+    return services + describe_counts(done.result["plan"])

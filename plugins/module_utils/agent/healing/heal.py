@@ -1,0 +1,89 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The commands of the node agent that restore rules: ``restore`` after a reboot, and ``heal`` after a flush.
+
+``heal`` runs every 30 seconds. So the code that changes rules is only imported when something is missing.
+"""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Callable
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import MarkerCheck
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import LockedError, locked
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import (
+    finish_cleanup,
+    is_interrupted,
+    recorded_selectors,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import is_running
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, FOLLOW, StateDir
+
+Log = Callable[[str], None]
+
+#: Seconds that a guard's own timer has after the deadline before the healer rolls back.
+_GRACE_SECONDS = 15.0
+
+
+def restore(state_dir: StateDir, log: Log) -> bool:
+    """Restore the last confirmed state after a reboot. Return False if a module failed."""
+    with locked(state_dir, "restore"):
+        state_dir.check_versions()
+        if _is_unfinished(state_dir):
+            from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.rollback import finish
+
+            finish(state_dir, log, "the node was rebooted, or restore was run by hand")
+        return _reapply(state_dir, log)
+
+
+def heal(state_dir: StateDir, log: Log) -> bool:
+    """Restore what is missing. Return False if a module failed. Does nothing while another program changes the node."""
+    # The program that follows the cluster restores newer rules than those of the last-applied configuration.
+    if (is_running(FOLLOW) or not state_dir.exists(APPLIED)) and not _is_unfinished(state_dir):
+        return True
+    try:
+        with locked(state_dir, "heal", wait=0):
+            armed = guard.read_armed(state_dir)
+            if armed is not None and time.time() < armed.deadline + _GRACE_SECONDS:
+                return True
+            if _is_unfinished(state_dir):
+                from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.rollback import finish
+
+                finish(state_dir, log, "the guard had expired, but its timer did not roll back")
+            if _is_damaged(state_dir, log):
+                return _reapply(state_dir, log)
+            _finish_cleanup(log)
+            return True
+    except LockedError:
+        return True
+
+
+def _is_unfinished(state_dir: StateDir) -> bool:
+    """Return True if a guard is armed, or if a confirmation or a rollback was interrupted."""
+    return state_dir.exists(*guard.ARMED) or state_dir.exists(*guard.CONFIRMED) or guard.is_rolling_back(state_dir)
+
+
+def _is_damaged(state_dir: StateDir, log: Log) -> bool:
+    check, damaged = MarkerCheck(), False
+    for configuration in last_applied.read_all(state_dir):
+        path = state_dir.file(APPLIED, configuration.module + ".json")
+        for text in check.missing(configuration.markers or {}, path):
+            log(f"{configuration.module}: missing: {text}")
+            damaged = True
+    return damaged
+
+
+def _finish_cleanup(log: Log) -> None:
+    """Delete the stale flows that an interrupted run has left."""
+    if is_interrupted():
+        log(f"deleted {finish_cleanup(recorded_selectors())} stale flows of an interrupted run")
+
+
+def _reapply(state_dir: StateDir, log: Log) -> bool:
+    from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.reapply import reapply
+
+    return reapply(state_dir, last_applied.read_all(state_dir), log)

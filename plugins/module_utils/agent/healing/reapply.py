@@ -1,0 +1,78 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Run modules again with their last-applied configurations."""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Callable, Iterable
+from functools import partial
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import find_markers
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import describe_counts
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+
+Log = Callable[[str], None]
+
+
+def reapply(state_dir: StateDir, configurations: Iterable[Configuration], log: Log) -> bool:
+    """Run a module for each configuration, also after one has failed. Return False if any failed. Needs the lock."""
+    results = [_reapply(state_dir, one, log) for one in configurations]
+    return all(results)
+
+
+def _reapply(state_dir: StateDir, configuration: Configuration, log: Log) -> bool:
+    module = configuration.module
+    params = configuration.params_for_rerun()
+    try:
+        _check_cluster_file(state_dir, configuration)
+        context = RunContext(RunOptions.from_params(params, check_mode=False), MODULES[module].tables,
+                             applied_backends=configuration.backends())
+        context.read_ahead()
+        done = run(context, partial(MODULES[module].build, params, None, context),
+                   lambda warning: log(f"{module}: warning: {warning}"))
+    except (NetfilterError, ValueError) as error:
+        log(f"{module}: NOT restored: {error}")
+        return False
+    except KeyError as error:
+        log(f"{module}: NOT restored: {state_dir.file(APPLIED, module + '.json')} lacks the option {error}. Another "
+            "release wrote the file. Run the module again with remember: true.")
+        return False
+    counts = describe_counts(done.result["plan"])
+    log(f"{module}: " + (f"restored: {counts}" if done.result["changed"] else "nothing was missing"))
+    return _update_markers(state_dir, configuration, find_markers(done), log)
+
+
+def _check_cluster_file(state_dir: StateDir, configuration: Configuration) -> None:
+    if configuration.cluster_sha256 is None:
+        return
+    path = last_applied.cluster_copy(state_dir, configuration.cluster_sha256)
+    try:
+        with open(path, "rb") as file:
+            sha256 = hashlib.sha256(file.read()).hexdigest()
+    except OSError as error:
+        raise StateError(f"the cluster file {path} cannot be read: {error.strerror}") from None
+    if sha256 != configuration.cluster_sha256:
+        raise StateError(f"the cluster file {path} is damaged: its SHA-256 is {sha256}")
+
+
+def _update_markers(state_dir: StateDir, configuration: Configuration, markers: dict[str, Any], log: Log) -> bool:
+    """Store the markers. They may have changed, because they depend on the node's addresses and tools."""
+    if markers == configuration.markers:
+        return True
+    try:
+        last_applied.store(state_dir, configuration._replace(markers=markers))
+    except StateError as error:
+        log(f"{configuration.module}: the markers of its last-applied configuration cannot be updated: {error}")
+        return False
+    return True

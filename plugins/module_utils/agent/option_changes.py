@@ -1,0 +1,43 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Lists the options that a run changes, with their old values: the result ``option_changes``."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+
+#: Objects of the cluster, and options that only say how a run works.
+_NOT_LISTED = frozenset((
+    "cluster", "services", "endpoint_slices", "pools", "hosts", "mappings", "objects", "cidrs", "bgp_configuration",
+    "addresses", "state", "allow_empty", "strict", "lock_timeout", "takeover", "verify"))
+_FIRST = ("mode", "backend")
+
+
+def option_changes(stored: Configuration, new: Configuration,
+                   observed: Mapping[str, tuple[Any, Any]]) -> list[dict[str, Any]]:
+    """Return name, old and new value of each option that changes and whose old value is known, the mode first.
+
+    ``stored``: the last-applied configuration that ``new`` replaces. ``observed``: old and new values that the node
+    itself shows. They win, because the rules may be newer than the stored configuration.
+    """
+    before, after = stored.params or {}, new.params or {}
+    values = {name: (before[name], after[name]) for name in before.keys() & after.keys() - _NOT_LISTED}
+    if not before.get("node_name"):
+        # It was the host name of that time.
+        values.pop("node_name", None)
+    old_backend, new_backend = _backends(stored), _backends(new)
+    if old_backend and new_backend and old_backend != new_backend:
+        values["backend"] = old_backend, new_backend
+    values.update(observed)
+    names = [*(name for name in _FIRST if name in values), *sorted(values.keys() - _FIRST)]
+    return [{"name": name, "before": values[name][0], "after": values[name][1]} for name in names
+            if values[name][0] != values[name][1]]
+
+
+def _backends(configuration: Configuration) -> str:
+    """Return the iptables backends that have the rules. The option itself is usually ``auto``."""
+    return " and ".join(sorted({marker[1] for marker in (configuration.markers or {}).get("rules", ())}))

@@ -1,0 +1,140 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Run a module under the lock and the guard of a node, and store what the node keeps of the run."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Callable
+from functools import partial
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import finish_confirmation
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.earlier_runs import (
+    last_configuration,
+    read_earlier_runs,
+    record_run,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import find_markers
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import (
+    check_agent,
+    reads_current_formats,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration, Params
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.option_changes import option_changes
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.result_cache import ResultCache, is_cacheable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
+    Detection,
+    EarlierRuns,
+    ModuleDefinition,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.detection import detect_options, result_of_run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import is_interrupted
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import RunResult, run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+
+
+def run_session(module: ModuleDefinition, params: Params, options: RunOptions, warn: Callable[[str], None]) -> Params:
+    """Run a module and return its result. Raises ``StateError``, and what ``run`` raises."""
+    context = RunContext(options, module.tables)
+    if options.state in ("rendered", "gathered") or options.saves:
+        found = detect_options(module, params, context, EarlierRuns())
+        build = partial(module.build, found.params, found.objects, context)
+        return result_of_run(found, context, warn, lambda: run(context, build, warn).result)
+    state_dir = StateDir(options.state_dir)
+    if options.guard is not None:
+        guard.check_run_id(options.guard)
+    with _lock(state_dir, options, module.name):
+        if not options.check_mode:
+            finish_confirmation(state_dir)
+        earlier = read_earlier_runs(state_dir, module.name, options.guard is not None)
+        found = detect_options(module, params, context, earlier)
+        return result_of_run(found, context, warn, partial(_run, module, found, state_dir, context, warn))
+
+
+def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, context: RunContext,
+         warn: Callable[[str], None]) -> Params:
+    options = context.options
+    configuration = Configuration.from_params(module.name, found.params, found.explicit)
+
+    def before_write() -> None:
+        state_dir.check_versions()
+        if options.remember:
+            check_agent(state_dir)
+        if options.guard is not None and found.table:
+            _check_guard_covers_nftables(state_dir)
+        guard.begin_write(state_dir, options.guard, module.name)
+
+    cache, cached = None, None
+    if module.facts is not None and is_cacheable(state_dir, configuration):
+        cache = ResultCache(state_dir, configuration, module.facts(found.params, context.node))
+        # A configuration that is not stored yet needs markers, and an interrupted run has left stale flows.
+        stored = not options.remember or last_applied.is_stored(state_dir, configuration, options.guard is not None)
+        if stored and not is_interrupted():
+            cached = cache.read(context)
+    for warning in cached.warnings if cached else ():
+        warn(warning)
+    if found.table and not cached:
+        context.read_ahead(found.table)
+    done = cached or run(context, partial(module.build, found.params, found.objects, context), warn, before_write)
+    if cache and not (options.check_mode and done.result["changed"]):
+        cache.write(done)
+    if not options.check_mode:
+        record_run(module.name, found)
+    elif module.review and found.params["review"]:
+        done.result["review"] = module.review(found, context, done.plans)
+    if options.check_mode and options.state == "present":
+        # Runs that store no configuration may have changed the rules since the last one was stored.
+        replaced = (last_configuration(state_dir, module.name, options.guard is not None) if options.remember
+                    else Configuration(module.name, None))
+        changes = option_changes(replaced, configuration._replace(markers=find_markers(done)),
+                                 module.observed_changes(found.params, context.node, done.plans))
+        if changes:
+            done.result["option_changes"] = changes
+    if not options.remember:
+        return done.result
+    remembered = _store(state_dir, configuration, options, done, before_write)
+    return {**done.result, "remembered": remembered, "changed": done.result["changed"] or remembered}
+
+
+def _check_guard_covers_nftables(state_dir: StateDir) -> None:
+    """Raise ``StateError`` if the guard is of a release that cannot roll back tables of nftables."""
+    armed = guard.read_armed(state_dir)
+    if armed and not reads_current_formats(armed.agent) and not (
+            state_dir.read_json(*guard.SNAPSHOT) or {}).get("nftables"):
+        raise StateError(f"guard: an older release armed the guard of run {armed.run_id}, and cannot roll back mode "
+                         "nftables. Confirm that run or roll it back, then arm a new guard.")
+
+
+def _lock(state_dir: StateDir, options: RunOptions, module: str) -> contextlib.AbstractContextManager[None]:
+    """Lock the state directory, unless nothing is written. Without the directory, the node has no guard or agent."""
+    if options.check_mode or not (options.remember or options.guard is not None or state_dir.exists()):
+        return contextlib.nullcontext()
+    return locked(state_dir, f"module {module}")
+
+
+def _store(state_dir: StateDir, configuration: Configuration, options: RunOptions, done: RunResult,
+           before_write: Callable[[], None]) -> bool:
+    """Store the last-applied configuration, except in check mode. Return True if it differs from the stored one."""
+    try:
+        configuration, cluster_file = last_applied.refer_to_copy(state_dir, configuration)
+        if last_applied.is_stored(state_dir, configuration, options.guard is not None):
+            return False
+        if not options.check_mode:
+            before_write()
+            configuration = configuration._replace(markers=find_markers(done))
+            last_applied.store(state_dir, configuration, options.guard is not None, cluster_file)
+        return True
+    except NetfilterError as error:
+        if options.check_mode or not done.result["changed"]:
+            raise
+        raise ReconcileError("the rules were changed and stay, but the node could not store its last-applied "
+                             f"configuration: {error}", {"changed": True, "rolled_back": False}) from None

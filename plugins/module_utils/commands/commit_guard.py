@@ -1,0 +1,193 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The module ``commit_guard``: arm, confirm and roll back."""
+
+from __future__ import annotations
+
+import contextlib
+import time
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, history, rollback
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import (
+    confirm,
+    finish_confirmation,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import ArmedGuard
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.steps import describe_steps, diff_steps
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import check_agent
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_agent import SentAgent, install
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_to_completion
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import check_numbers
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+
+Result = dict[str, Any]
+Warn = Callable[[str], None]
+
+#: Limits of ``timeout`` in seconds. A module needs some seconds to read a large node.
+_MIN_TIMEOUT, _MAX_TIMEOUT = 5, 86400
+
+
+@dataclass(frozen=True)
+class GuardOptions:
+    """The options of the module."""
+
+    check_mode: bool
+    state_dir: StateDir
+    #: Empty if the option is not set.
+    run_id: str
+    undo_confirmed: bool
+    timeout: int
+    lock_timeout: int
+    diff_limit: int
+    controller: str
+    agent: SentAgent
+
+    @classmethod
+    def from_params(cls, params: Mapping[str, Any], check_mode: bool) -> GuardOptions:
+        """Validate the module's parameters. Raises ``ValueError`` and ``NetfilterError``."""
+        if params["run_id"] is not None:
+            guard.check_run_id(params["run_id"])
+        if not _MIN_TIMEOUT <= params["timeout"] <= _MAX_TIMEOUT:
+            raise StateError(f"timeout: {params['timeout']} seconds is out of range. Use {_MIN_TIMEOUT} to "
+                             f"{_MAX_TIMEOUT} seconds.")
+        check_numbers(params["lock_timeout"], params["diff_limit"])
+        return cls(check_mode, StateDir(params["state_dir"]), params["run_id"] or "", params["undo_confirmed"],
+                   params["timeout"], params["lock_timeout"], params["diff_limit"], params["controller"],
+                   SentAgent.from_params(params))
+
+
+def run(params: Mapping[str, Any], check_mode: bool, warn: Warn) -> Result:
+    """Run the module and return its result. Raises ``ValueError`` and ``NetfilterError``."""
+    options = GuardOptions.from_params(params, check_mode)
+    options.state_dir.check_versions()
+    return STATES[params["state"]](options, warn)
+
+
+def _arm(options: GuardOptions, warn: Warn) -> Result:
+    """Arm the guard of a run."""
+    state_dir = options.state_dir
+    with _lock(options, create=True):
+        current = guard.read_armed(state_dir)
+        if current is not None and not current.expired:
+            if current.run_id == options.run_id:
+                return {"changed": False, "guard": current.as_result(state_dir)}
+            raise ReconcileError(guard.guarded_by(state_dir, current),
+                                 {"changed": False, "guard": current.as_result(state_dir)})
+        if current is not None:
+            warn(f"the guard of {current.describe()} has expired, but its timer did not roll back. The node is rolled "
+                 "back now.")
+        if options.check_mode:
+            return {"changed": True}
+        agent = install(state_dir, options.agent)
+        rollback.finish(state_dir, warn, "the guard had expired, but its timer did not roll back")
+        new = rollback.arm(state_dir, options.run_id, options.timeout, agent, options.controller, options.lock_timeout)
+        return {"changed": True, "guard": new.as_result(state_dir)}
+
+
+def _confirm(options: GuardOptions, _warn: Warn) -> Result:
+    """Confirm a run: keep its changes."""
+    state_dir, run_id = options.state_dir, options.run_id
+    with _lock(options):
+        if not options.check_mode:
+            finish_confirmation(state_dir)
+        current = guard.read_armed(state_dir)
+        if current is None or current.run_id != run_id:
+            if guard.last_outcome(state_dir, run_id)[0] == guard.CONFIRMATION:
+                return {"changed": False}
+            raise StateError(_why_not_armed(options, current))
+        if not options.check_mode:
+            confirm(state_dir, current)
+        return {"changed": True, "guard": current.as_result(state_dir)}
+
+
+def _roll_back(options: GuardOptions, _warn: Warn) -> Result:
+    """Undo the run that is armed, or the last confirmed one."""
+    state_dir = options.state_dir
+    with _lock(options):
+        if not options.check_mode:
+            finish_confirmation(state_dir)
+        current = guard.read_armed(state_dir)
+        is_armed = current is not None and current.run_id == options.run_id
+        if options.run_id and not is_armed and not (options.undo_confirmed and _is_last_change(options, current)):
+            return _not_rolled_back(options, current)
+        if current is not None:
+            steps = rollback.plan_rollback(state_dir, options.lock_timeout)
+            restored = describe_steps(steps)
+        else:
+            steps, configurations = rollback.plan_previous(state_dir, options.lock_timeout)
+            restored = [*describe_steps(steps), *rollback.describe_configurations(configurations)]
+        result: Result = {"changed": bool(restored or current), "restored": restored,
+                          "guard": current.as_result(state_dir) if current else None,
+                          "diff": diff_steps(steps, options.diff_limit)}
+        messages: list[str] = []
+        if not options.check_mode and (restored or current or guard.is_rolling_back(state_dir)):
+            if current is None:
+                check_agent(state_dir)
+            try:
+                # In a process of its own, so that the rollback is completed even if this module is killed.
+                run_to_completion(lambda log: _undo(options, current, log), messages.append)
+            except NetfilterError as error:
+                # The other families may have been restored.
+                raise ReconcileError(str(error), {"changed": bool(restored), "messages": messages}) from None
+        return {**result, "messages": messages}
+
+
+def _gather(options: GuardOptions, _warn: Warn) -> Result:
+    """Return the status of the node."""
+    return {"changed": False, "status": guard.status(options.state_dir), "runs": history.as_result(options.state_dir),
+            "clock": time.time()}
+
+
+STATES: dict[str, Callable[[GuardOptions, Warn], Result]] = {
+    "armed": _arm, "confirmed": _confirm, "rolled_back": _roll_back, "gathered": _gather}
+
+
+def _lock(options: GuardOptions, create: bool = False) -> contextlib.AbstractContextManager[None]:
+    """Lock the state directory if it exists or ``create`` is set. Check mode needs no lock."""
+    if options.check_mode or not (create or options.state_dir.exists()):
+        return contextlib.nullcontext()
+    return locked(options.state_dir, "module commit_guard")
+
+
+def _why_not_armed(options: GuardOptions, current: ArmedGuard | None) -> str:
+    if current:
+        return guard.guarded_by(options.state_dir, current)
+    return guard.why_not_armed(options.state_dir, options.run_id)
+
+
+def _is_last_change(options: GuardOptions, current: ArmedGuard | None) -> bool:
+    """Return True if the run is the last confirmed one. Raises ``StateError`` if a later run is in the way."""
+    runs = history.read(options.state_dir)
+    change = history.last_change(runs)
+    if change is None or not any(run.run_id == options.run_id and run.outcome == guard.CONFIRMATION for run in runs):
+        return False
+    if change.run_id != options.run_id:
+        raise StateError(f"run_id: run {options.run_id} cannot be undone, because run {change.run_id} has changed the "
+                         "node since.")
+    if current is not None:
+        raise StateError(guard.guarded_by(options.state_dir, current))
+    return change.outcome == guard.CONFIRMATION
+
+
+def _undo(options: GuardOptions, current: ArmedGuard | None, log: Callable[[str], None]) -> bool:
+    if current is not None:
+        rollback.roll_back(options.state_dir, current, "requested by the user", log, options.lock_timeout)
+    else:
+        rollback.roll_back_previous(options.state_dir, log, options.lock_timeout)
+    return True
+
+
+def _not_rolled_back(options: GuardOptions, current: ArmedGuard | None) -> Result:
+    """Return the result for a run without a guard: it never wrote, or it was rolled back. Fail if it was confirmed."""
+    outcome, at, _reason = guard.last_outcome(options.state_dir, options.run_id)
+    if outcome == guard.CONFIRMATION and not options.undo_confirmed:
+        raise StateError(f"run {options.run_id} was confirmed at {at}. Set undo_confirmed: true to undo it.")
+    return {"changed": False, "restored": [], "diff": [], "messages": [_why_not_armed(options, current)]}

@@ -1,0 +1,162 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The module ``node_agent``: install the node agent, or remove everything that the collection stores on a node."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import os
+import shutil
+from collections.abc import Callable, Mapping
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import finish_confirmation
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.timer import (
+    reload_systemd,
+    remove_boot_unit,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import agent_path
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
+    AGENT,
+    APPLIED,
+    CACHE,
+    DEFAULT_PATH,
+    FOLLOW,
+    GUARD,
+    LOCK,
+    LOG,
+    PENDING,
+    PREVIOUS,
+    StateDir,
+    write_atomically,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+
+#: Number of agents that are kept. A running agent may still load parts of itself from an older file.
+_KEPT_AGENTS = 2
+
+
+class SentAgent(NamedTuple):
+    """The node agent as the controller has sent it."""
+
+    path: str
+    sha256: str
+
+    @classmethod
+    def from_params(cls, params: Mapping[str, Any]) -> SentAgent:
+        """Take the agent from a module's parameters, which its action plugin has set."""
+        return cls(params["agent"], params["agent_sha256"])
+
+
+def agent_arguments() -> dict[str, dict[str, Any]]:
+    """Return the argument spec of modules that install the node agent. The doc fragment ``agent`` describes it."""
+    return {
+        "state_dir": {"type": "path", "default": DEFAULT_PATH},
+        "agent": {"type": "path"},
+        "agent_sha256": {"type": "str"},
+    }
+
+
+def run(params: Mapping[str, Any], check_mode: bool, warn: Callable[[str], None]) -> dict[str, Any]:
+    """Run the module ``node_agent`` and return its result. Raises ``NetfilterError``."""
+    state_dir = StateDir(params["state_dir"])
+    state_dir.check_versions()
+    if params["state"] == "absent":
+        return _absent(state_dir, check_mode, warn)
+    return _present(state_dir, SentAgent.from_params(params), check_mode)
+
+
+def _present(state_dir: StateDir, sent: SentAgent, check_mode: bool) -> dict[str, Any]:
+    changed = not _is_installed(state_dir, sent)
+    if changed and not check_mode:
+        with locked(state_dir, "module node_agent"):
+            install(state_dir, sent)
+    return {"changed": changed, "path": agent_path(state_dir)}
+
+
+def _absent(state_dir: StateDir, check_mode: bool, warn: Callable[[str], None]) -> dict[str, Any]:
+    if not state_dir.exists():
+        return {"changed": False}
+    _check_no_guard(state_dir)
+    if not check_mode:
+        with locked(state_dir, "module node_agent"):
+            _check_no_guard(state_dir)
+            finish_confirmation(state_dir)
+            remove_boot_unit(state_dir)
+            foreign = _remove_files(state_dir)
+        reload_systemd()
+        if foreign:
+            warn(f"{state_dir.path} stays, because it contains other files: {', '.join(foreign[:5])}")
+    return {"changed": True}
+
+
+def _check_no_guard(state_dir: StateDir) -> None:
+    armed = guard.read_armed(state_dir)
+    if armed is not None:
+        raise StateError(guard.guarded_by(state_dir, armed))
+    guard.check_no_rollback(state_dir)
+
+
+def _is_installed(state_dir: StateDir, sent: SentAgent) -> bool:
+    """Return True if the installed agent is the one that was sent."""
+    try:
+        with open(agent_path(state_dir), "rb") as file:
+            return hashlib.sha256(file.read()).hexdigest() == sent.sha256
+    except OSError:
+        return False
+
+
+def install(state_dir: StateDir, sent: SentAgent) -> str:
+    """Install the agent, unless it is installed. Return the path of this version. Needs the lock."""
+    path = state_dir.file(AGENT, sent.sha256 + ".pyz")
+    if _is_installed(state_dir, sent):
+        return path
+    try:
+        with open(sent.path, "rb") as file:
+            data = file.read()
+    except OSError as error:
+        raise StateError(f"the node agent {sent.path} cannot be read: {error.strerror}") from None
+    if hashlib.sha256(data).hexdigest() != sent.sha256:
+        raise StateError(f"the node agent {sent.path} was damaged in transfer: its SHA-256 is not {sent.sha256}")
+    state_dir.create(AGENT)
+    write_atomically(path, data, 0o700)
+    temporary = state_dir.file(AGENT, ".new-link")
+    with contextlib.suppress(FileNotFoundError):
+        os.unlink(temporary)
+    try:
+        os.symlink(os.path.basename(path), temporary)
+        os.replace(temporary, agent_path(state_dir))
+    except OSError as error:
+        raise StateError(f"{agent_path(state_dir)} cannot be created: {error.strerror}") from None
+    _remove_old_agents(state_dir, path)
+    return path
+
+
+def _remove_old_agents(state_dir: StateDir, newest: str) -> None:
+    armed = guard.read_armed(state_dir)
+    in_use = {newest, agent_path(state_dir), armed.agent if armed else newest}
+    state_dir.remove_unfinished(AGENT)
+    # The new agent is installed, so errors here do not matter.
+    with contextlib.suppress(OSError):
+        old = [path for path in (state_dir.file(AGENT, name) for name in state_dir.names(AGENT)) if path not in in_use]
+        for path in sorted(old, key=os.path.getmtime, reverse=True)[_KEPT_AGENTS - 1:]:
+            os.unlink(path)
+
+
+def _remove_files(state_dir: StateDir) -> list[str]:
+    """Remove all files of the collection. Return the names of other files, which stay. Needs the lock."""
+    for folder in (AGENT, CACHE, APPLIED, PENDING, GUARD, PREVIOUS, FOLLOW):
+        shutil.rmtree(state_dir.file(folder), ignore_errors=True)
+    for name in (LOG, LOCK):
+        state_dir.remove(name)
+    try:
+        foreign = sorted(os.listdir(state_dir.path))
+        if not foreign:
+            os.rmdir(state_dir.path)
+    except OSError as error:
+        raise StateError(f"state_dir: {state_dir.path} cannot be removed: {error.strerror}") from None
+    return foreign

@@ -1,0 +1,181 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Traces a packet through the rules of this node, or through saved or rendered rules."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import missing_parts, read_all_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable, short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import list_flows
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS, family_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
+    arrival_interface,
+    connect,
+    sender,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import TCP
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.actions import (
+    translate_destination,
+    translate_source,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import TraceLimitError
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
+    ESTABLISHED,
+    NEW,
+    STATES,
+    Branch,
+    Packets,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
+    LOOPBACK_INTERFACE,
+    complement,
+    interface_names,
+    only,
+    single,
+    subtract,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, protocol_number
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.ends import Ending, end_data, trace_summary
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.tree import trace_tree
+
+#: The value of ``source`` for a process on the node.
+_THIS_NODE = "node"
+_MOST_ENDS = 4000
+#: The interfaces that can lead to other hosts.
+_OTHER_HOSTS = complement(LOOPBACK_INTERFACE)
+
+
+def trace_arguments() -> dict[str, dict[str, Any]]:
+    """Return the argument spec of the module ``packet_trace``."""
+    return {
+        "destination": {"type": "str", "required": True},
+        "source": {"type": "str"},
+        "protocol": {"type": "str", "default": "tcp"},
+        "destination_port": {"type": "int"},
+        "source_port": {"type": "int"},
+        "in_interface": {"type": "str"},
+        "out_interface": {"type": "str"},
+        "connection_state": {"type": "str", "choices": [name.lower() for name in STATES], "default": "new"},
+        "rendered": {"type": "dict"},
+        "saves": {"type": "path"},
+        "node_addresses": {"type": "list", "elements": "str"},
+    }
+
+
+def trace_packet(params: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the module's result. Raises ``NetfilterError`` and ``ValueError``."""
+    return trace_state(SavedState(params["saves"]) if params.get("saves") else KernelState(), params)
+
+
+def trace_state(node: NodeState, params: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the module's result for any node state. Missing parameters get their defaults."""
+    params = {name: params.get(name, spec.get("default")) for name, spec in trace_arguments().items()}
+    for address in params["node_addresses"] or ():
+        if family_of(address) is None:
+            raise NetfilterError(f"node_addresses: {short_repr(address)} is not an address")
+    family = family_of(params["destination"].partition("/")[0])
+    if family is None:
+        raise NetfilterError(f"destination: {short_repr(params['destination'])} is not an address")
+    rules, notes = read_all_rules(node, family, params["node_addresses"] or ())
+    rules = _with_rendered_state(rules, dict((params["rendered"] or {}).get(family, {})))
+    notes += missing_parts(node, rules)
+    packets = _packets(params, family)
+    if params["source"] == _THIS_NODE:
+        packets = packets._replace(source=sender(rules, packets.destination))
+    from_node = not subtract(packets.source, rules.local)
+    if not from_node:
+        source = subtract(packets.source, rules.received) or packets.source
+        packets = packets._replace(source=source, in_interface=(
+            packets.in_interface if params["in_interface"] else arrival_interface(rules, source)))
+        if packets.in_interface == ANY:
+            packets = packets._replace(in_interface=_OTHER_HOSTS)
+    if packets.out_interface == ANY and not rules.routing:
+        packets = packets._replace(out_interface=_OTHER_HOSTS)
+    first = _in_existing_flow(rules, packets) if node.is_live else Branch(packets)
+    if first.request:
+        notes.append("The packet belongs to an existing flow, so it is translated as before, whatever the rules say")
+    exchanges = connect(rules, first, from_node, all_steps=True)
+    if len(exchanges) > _MOST_ENDS:
+        raise TraceLimitError(f"{_MOST_ENDS} ends")
+    endings = [Ending.of(rules, one, packets) for one in exchanges]
+    return {"changed": False, "notes": notes, "summary": list(map(printable, trace_summary(rules, endings))),
+            "tree": trace_tree(rules, endings), "ends": [end_data(rules, one) for one in exchanges]}
+
+
+def _in_existing_flow(rules: RuleSet, packets: Packets) -> Branch:
+    """Return a single packet with the flow that it belongs to. A new TCP connection belongs to none."""
+    fields = (packets.source, packets.source_port, packets.destination, packets.destination_port)
+    if None in map(only, fields) or packets.state not in (ESTABLISHED, NEW if packets.protocol != TCP else ()):
+        return Branch(packets)
+    for flow in list_flows(rules.family, packets.source_port[0].to_bytes(2, "big")):
+        client, frontend, server, seen = ((network_ranges(address), single(port)) for address, port in (
+            flow.source, flow.destination, flow.reply_source, flow.reply_destination))
+        if (*client, *frontend) == fields and single(flow.protocol) == packets.protocol:
+            request = Branch(packets._replace(state=NEW))
+            if server != frontend:
+                request = translate_destination(request, *server)[0].branch
+            if seen != client:
+                request = translate_source(request, flow.reply_destination[0], *seen, random=False)[0].branch
+            return Branch(packets._replace(state=ESTABLISHED if flow.answered else NEW), request=request)
+    return Branch(packets)
+
+
+def _packets(params: Mapping[str, Any], family: str) -> Packets:
+    def addresses(name: str) -> Any:
+        text = params[name]
+        if text in (None, _THIS_NODE):
+            return 0, 1 << BITS[family]
+        if family_of(text.partition("/")[0]) != family:
+            raise NetfilterError(f"{name}: {short_repr(text)} is not an {family} address or network")
+        return network_ranges(text)
+
+    def port(name: str) -> Any:
+        value = params[name]
+        if value is not None and not 0 < value < 65536:
+            raise NetfilterError(f"{name}: {value} is not a port")
+        return ANY if value is None else single(value)
+
+    return Packets(
+        source=addresses("source"), destination=addresses("destination"),
+        protocol=single(protocol_number(params["protocol"])), source_port=port("source_port"),
+        destination_port=port("destination_port"),
+        in_interface=interface_names(params["in_interface"]) if params["in_interface"] else ANY,
+        out_interface=interface_names(params["out_interface"]) if params["out_interface"] else ANY,
+        state=single(STATES[params["connection_state"].upper()]))
+
+
+def _with_rendered_state(rules: RuleSet, rendered: dict[str, str]) -> RuleSet:
+    table = {TABLE: parse_table(rendered.pop(TABLE))} if TABLE in rendered else {}
+    return rules.with_tables({**rules.tables, **_with_rendered(rules.iptables, rendered), **table})
+
+
+def _with_rendered(tables: Mapping[str, Table], rendered: Mapping[str, str]) -> dict[str, Table]:
+    """Return the tables with the chains of ``state: rendered``. Missing jumps to them are inserted at the top."""
+    result = dict(tables)
+    for text in rendered.values():
+        name = text.partition("\n")[0].lstrip("*")
+        current = tables.get(name, Table({}, {}))
+        changed_chains = dict.fromkeys(line.split(" ")[1] for line in text.splitlines() if line.startswith("-A "))
+        # The text declares only its own chains, not those that contain jumps to them.
+        parents = [chain for chain in changed_chains if f"\n:{chain} " not in text]
+        desired = parse(text.replace("\n", "\n" + "".join(f":{parent} ACCEPT [0:0]\n" for parent in parents), 1))[name]
+        chains: dict[str, Sequence[str]] = {**current.chains, **desired.chains}
+        for parent in parents:
+            existing = current.chains.get(parent, ())
+            chains[parent] = [*(rule for rule in desired.chains[parent] if rule not in existing), *existing]
+        result[name] = Table(chains, {**desired.policies, **current.policies})
+    return result

@@ -1,0 +1,93 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Selects the clients whose connections a diagnosis follows."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from itertools import islice
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import REMOTE_POD, NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import arrival_interface
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
+    Ranges,
+    interface_names,
+    intersect,
+    single,
+    subtract,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
+    CLIENT_PORTS,
+    address_number,
+    network_ranges,
+    protocol_number,
+)
+
+PODS, NODE_ITSELF, OUTSIDE, OTHER_NODES = "local pods", "the node", "outside", "other nodes"
+_POD_LINKS = ("veth", "bridge", "netkit")
+_FAR_AWAY = {IPV4: "198.51.100.199", IPV6: "2001:db8:ffff::199"}
+#: A failure counts if it concerns all of so many pods. A rule about a single pod is probably intended.
+_SAMPLE = 3
+
+
+class Client(NamedTuple):
+    """A source address, and the interface on which its packets arrive."""
+
+    address: Ranges
+    interface: Ranges
+
+    def packets(self, protocol: str, address: int, port: int) -> Packets:
+        """Return the first packets of its connections to a destination."""
+        return Packets(self.address, single(address), single(protocol_number(protocol)), CLIENT_PORTS, single(port),
+                       in_interface=self.interface, state=NEW)
+
+
+def find_clients(view: NodeView) -> dict[str, list[Client]]:
+    """Return some clients of each kind that can reach this node, except the node itself."""
+    rules = view.rules
+    remote = [single(one.values[2]) for one in islice(
+        (one for one in view.deliveries if one.endpoint_kind == REMOTE_POD), _SAMPLE)]
+    clients = {kind: [Client(one, arrival_interface(rules, one)) for one in addresses]
+               for kind, addresses in ((OUTSIDE, _outside(view)), (OTHER_NODES, remote))}
+    return {PODS: list(islice(_pods(view), _SAMPLE)), **{
+        kind: [one for one in found if one.interface != ANY or not rules.routing] for kind, found in clients.items()}}
+
+
+def _pods(view: NodeView) -> Iterator[Client]:
+    routing, node = view.rules.routing, view.cluster.nodes.get(view.options.node_name)
+    if routing is None:
+        yield from (Client(one, ANY) for one in host_in(view, view.addresses(node.pod_cidrs if node else ())))
+        return
+    for route in view.pod_routes:
+        if route.type == UNICAST and not route.gateway and any(
+                routing.links[name].kind in _POD_LINKS for name in route.interfaces):
+            network = network_ranges(route.network)
+            if not intersect(network, view.node_addresses):
+                yield from (Client(one, interface_names(route.interfaces[0])) for one in host_in(view, network))
+
+
+def _outside(view: NodeView) -> list[Ranges]:
+    return [*(one for _name, network in own_networks(view) for one in host_in(view, network)),
+            network_ranges(_FAR_AWAY[view.family])]
+
+
+def own_networks(view: NodeView) -> Iterator[tuple[str, Ranges]]:
+    """Yield interface and network of the address that accepts node ports."""
+    routing = view.rules.routing
+    if routing is not None:
+        yield from ((name, network_ranges(text)) for name in routing.links for text in routing.networks(name)
+                    if address_number(text.partition("/")[0]) == view.node_port_address)
+
+
+def host_in(view: NodeView, network: Ranges) -> list[Ranges]:
+    """Return an address of a network that no node has, and if possible no endpoint; nothing if there is none."""
+    free = subtract(subtract(network, view.rules.received), view.node_addresses)
+    # The last addresses often belong to a router.
+    found = range(free[-2], free[-1])[::-1][:200] if free else ()
+    return [single(one) for one in [*(one for one in found[5:] if one not in view.pod_endpoints), *found][:1]]

@@ -1,0 +1,129 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Checks whether connections to each frontend and endpoint get through a node.
+
+One trace stands for all deliveries of the same kind that no foreign rule and no route on its way can tell from it. So a
+node needs a few traces, however many services the cluster has.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import (
+    NODE_ITSELF,
+    OTHER_NODES,
+    OUTSIDE,
+    PODS,
+    Client,
+    find_clients,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Problem, judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import (
+    CLUSTER_IP,
+    LOCAL_POD,
+    Delivery,
+    NodeView,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import connect, sender
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Observer
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
+    Ranges,
+    contains,
+    intersect,
+    single,
+    subtract,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK
+
+#: How many deliveries are traced at most, in each address family.
+MOST_TRACED = 1000
+
+#: For each problem, the kinds of clients and the service ports that have it.
+_Problems = dict[Problem, tuple[dict[str, None], set[str]]]
+
+
+class _Result(NamedTuple):
+    """The problems of a delivery by kind of client, and the ``values`` of all deliveries that have the same."""
+
+    problems: dict[str, Problem]
+    values: list[Ranges]
+
+
+def delivery_findings(view: NodeView) -> Iterator[Finding]:
+    """Yield one finding for each cause. Raises ``NetfilterError``."""
+    clients = find_clients(view)
+    known: dict[object, list[_Result]] = {}
+    problems: _Problems = {}
+    traced = 0
+    for delivery in view.deliveries:
+        port = delivery.port
+        results = known.setdefault((delivery.frontend_kind, delivery.endpoint_kind, port.key.protocol,
+                                    port.external_policy_local, port.key.service == "kubernetes"), [])
+        result = None
+        if traced < MOST_TRACED:
+            result = next((one for one in results if all(map(contains, one.values, delivery.values))), None)
+            if result is None:
+                traced += 1
+                result = _trace(view, delivery, clients)
+                results.append(result)
+        found = result.problems if result else {"": Problem("not-diagnosed", (
+            f"delivery is not checked, because other rules make more than {MOST_TRACED} distinctions"))}
+        if found and view.is_programmed(delivery.values[2]):
+            for client, problem in found.items():
+                kinds, services = problems.setdefault(problem, ({}, set()))
+                kinds[client] = None
+                services.add(port.name)
+    yield from _findings(problems)
+
+
+def _findings(problems: _Problems) -> Iterator[Finding]:
+    """Yield the findings. A cause that certainly breaks some connections is not also mentioned in a note."""
+    certain = {one.text: one for one in problems if CODES[one.code][0] == BROKEN}
+    for problem in [one for one in problems if certain.get(one.text, one) != one]:
+        problems[certain[problem.text]][1].update(problems.pop(problem)[1])
+    for problem in [one for one in problems if one.if_certain in certain]:
+        del problems[problem]
+    for (code, text, _if_certain), (clients, services) in problems.items():
+        who = f"from {' and '.join(sorted(clients))}, " if code == "restricted" else ""
+        yield finding(code, "", who + text, sorted(services))
+
+
+def _trace(view: NodeView, delivery: Delivery, clients: Mapping[str, Sequence[Client]]) -> _Result:
+    rules, observer = view.rules_for(delivery), Observer(view.is_own, [])
+    frontend, endpoint = single(delivery.values[0]), single(delivery.values[2])
+    samples = {**clients, NODE_ITSELF: [Client(sender(rules, frontend), ANY)]}
+    if delivery.frontend_kind == CLUSTER_IP:
+        del samples[OUTSIDE]
+    if (delivery.frontend_kind, delivery.endpoint_kind) != (CLUSTER_IP, LOCAL_POD):
+        del samples[OTHER_NODES]
+    if rules.local == LOOPBACK[rules.family]:
+        del samples[NODE_ITSELF]
+    problems: dict[str, Problem] = {}
+    for kind, sample in samples.items():
+        # Other nodes have translated the destination already.
+        address, port = delivery.values[2:] if kind == OTHER_NODES else delivery.values[:2]
+        for client in (one for one in sample if one.address != endpoint or kind == NODE_ITSELF):
+            sent = client.packets(delivery.port.key.protocol, address, port)
+            problem = judge(view, delivery, kind, sent,
+                            connect(rules, Branch(sent, observer=observer), kind == NODE_ITSELF))
+            if problem is None:
+                problems.pop(kind, None)
+                break
+            if kind not in problems or problems[kind].code == "network-policy":
+                problems[kind] = problem
+    observer.comparisons.extend((endpoint, one.address) for one in clients[PODS])
+    return _Result(problems, [_equivalent(value, observer) for value in delivery.values])
+
+
+def _equivalent(value: int, observer: Observer) -> Ranges:
+    """Return all values for which each comparison has the same result."""
+    equivalent, own = ANY, single(value)
+    for values in {id(values): values for found, values in observer.comparisons if found == own}.values():
+        equivalent = intersect(equivalent, values) if contains(values, value) else subtract(equivalent, values)
+    return equivalent

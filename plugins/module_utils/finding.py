@@ -1,0 +1,85 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The results of an audit as data. Verdicts, the table, the page and verify.json are made from them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+ERROR, DRIFT, UNKNOWN, INFO, WARNING = "error", "drift", "unknown", "info", "warning"
+OK, NOT_COMPARED, DIFFERS, FAILED = "ok", "not compared", "differs", "failed"
+#: Severities of the diagnosis. ``BROKEN`` is a verdict, too.
+BROKEN, NOTE = "broken", "note"
+#: The first of these severities that a node has decides its verdict.
+VERDICTS = {ERROR: FAILED, BROKEN: BROKEN, DRIFT: DIFFERS, UNKNOWN: NOT_COMPARED}
+#: A finding names at most this many subjects.
+_MAX_SUBJECTS = 200
+
+
+class Finding(NamedTuple):
+    """One result of an audit."""
+
+    code: str
+    severity: str
+    #: The module whose rules it concerns; empty for the whole node.
+    module: str
+    #: Service ports, chains or sets; empty for all rules of the module.
+    subject: tuple[str, ...]
+    #: The number of subjects, including those that are not named.
+    total: int
+    #: What was found, for people.
+    evidence: str
+    fix: str
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the finding as results and verify.json have it."""
+        return {**self._asdict(), "subject": list(self.subject)}
+
+    @classmethod
+    def from_json(cls, found: Mapping[str, Any]) -> Finding:
+        """Convert a result of :meth:`to_json`. Raises ``KeyError``, ``TypeError`` and ``ValueError``."""
+        return cls(str(found["code"]), str(found["severity"]), str(found["module"]), tuple(map(str, found["subject"])),
+                   int(found["total"]), str(found["evidence"]), str(found["fix"]))
+
+
+class Code(NamedTuple):
+    """A kind of findings. It is a constant in the file that reports it, and docs/findings.md is generated from all."""
+
+    #: Public: never rename or remove one.
+    name: str
+    severity: str
+    #: What the code means, in Markdown, for the manual.
+    cause: str
+    fix: str
+    #: Several modules report it in the same words, so its findings name no module.
+    whole_node: bool = False
+
+    def finding(self, evidence: str, subject: Sequence[str] = (), total: int = 0, module: str = "") -> Finding:
+        """Return a finding with this code."""
+        return Finding(self.name, self.severity, "" if self.whole_node else module, tuple(subject[:_MAX_SUBJECTS]),
+                       total or len(subject), evidence, self.fix)
+
+
+def cause_key(found: Finding) -> Finding:
+    """Return what findings about the same cause have in common."""
+    return found._replace(subject=(), total=0)
+
+
+def merge_subjects(findings: Iterable[Finding]) -> dict[Finding, Finding]:
+    """Return one finding for each :func:`cause_key`, with the subjects of all."""
+    merged: dict[Finding, Finding] = {}
+    for one in findings:
+        known = merged.setdefault(cause_key(one), one)
+        if known != one:
+            names = sorted({*known.subject, *one.subject})
+            merged[cause_key(one)] = one._replace(subject=tuple(names[:_MAX_SUBJECTS]),
+                                                  total=max(len(names), known.total, one.total))
+    return merged
+
+
+def verdict_of(findings: Iterable[Finding]) -> str:
+    """Return the verdict about a node."""
+    severities = {one.severity for one in findings}
+    return next((verdict for severity, verdict in VERDICTS.items() if severity in severities), OK)

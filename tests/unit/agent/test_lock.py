@@ -1,0 +1,60 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The lock of the state directory, if its file is removed or cannot be written."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import threading
+from pathlib import Path
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import lock
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import LockedError, locked
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from support.waiting import wait_until
+
+
+def test_a_program_that_waited_while_the_directory_was_removed_gets_the_lock(tmp_path: Path) -> None:
+    state = StateDir(str(tmp_path / "state"))
+    locked_again, release = threading.Event(), threading.Event()
+
+    def wait_and_hold() -> None:
+        with locked(state, "waiting program", wait=30):
+            locked_again.set()
+            release.wait(30)
+
+    waiting = threading.Thread(target=wait_and_hold)
+    with locked(state, "removing program"):
+        waiting.start()
+        wait_until(lambda: _opened_twice(state), "the other program waits for the lock")
+        shutil.rmtree(state.path)
+    try:
+        assert locked_again.wait(30)
+        with pytest.raises(LockedError, match="waiting program"), locked(state, "third program", wait=0):
+            pass
+    finally:
+        release.set()
+        waiting.join(30)
+
+
+def _opened_twice(state: StateDir) -> bool:
+    paths = []
+    for handle in os.listdir("/proc/self/fd"):
+        try:
+            paths.append(os.readlink(f"/proc/self/fd/{handle}"))
+        except OSError:
+            continue
+    return paths.count(state.file("lock")) > 1
+
+
+def test_the_lock_works_on_a_full_disk(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def full(*_arguments: object) -> int:
+        raise OSError(28, "No space left on device")
+
+    monkeypatch.setattr(lock.os, "pwrite", full)
+    state = StateDir(str(tmp_path / "state"))
+    with locked(state, "rollback"), pytest.raises(LockedError), locked(state, "other program", wait=0):
+        pass
