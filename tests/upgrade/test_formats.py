@@ -27,7 +27,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link, Route
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.all_parts import PARTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import AUDITED_SYSCTLS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
@@ -96,8 +98,10 @@ def current_formats(folder):
     followed.note([Configuration("kube_nat_chains", {}, "0" * 64)], {"Service": {"default": [service()]}})
     followed.save()
     found[formats.FOLLOWED_OBJECTS.name].update(keys(json.loads((folder / "follow/followed.json").read_text())))
+    captured = {**capture(NodeState()),
+                "facts": {part.key: part.unknown for part in PARTS if part.read and part not in AUDITED_SYSCTLS}}
     found[formats.COLLECTED_NODE.name].update([*vars(Collected()), *LogEntry._fields, *Link._fields, *Route._fields,
-                                               *CurrentSet._fields, *keys(capture(NodeState()))])
+                                               *CurrentSet._fields, *keys(captured)])
     return {f"{one.name} {one.version}": sorted(found[one.name])
             for one in vars(formats).values() if isinstance(one, formats.Format)}
 

@@ -16,14 +16,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison, earlier_runs_fact
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import with_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import local_sources
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import LOCAL_SOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import (
-    IPVS_SYSCTLS,
-    STRICT_ARP_SYSCTLS,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, TCP_BE_LIBERAL
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import PROXY_ANSWERS
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import code_of
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
@@ -118,8 +114,4 @@ def unpack(text: str) -> Any:
 
 def _capture(node: NodeState) -> dict[str, Any]:
     """Capture the node with the facts that the modules ask for."""
-    ask_proxy(node)
-    local_sources(node)
-    for name in (TCP_BE_LIBERAL, *IPVS_SYSCTLS, *STRICT_ARP_SYSCTLS):
-        node.sysctl(name)
-    return capture(node)
+    return capture(node, (PROXY_ANSWERS, LOCAL_SOURCES))

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.rou
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import legacy_advice
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
@@ -32,8 +33,8 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) 
     ``addresses``: those of a node whose state has none. Raises ``BackendError`` if no rules were saved, and
     ``NetfilterError`` if they cannot be read.
     """
-    network, native = node.network(), node.native_tables(family)
-    if not network and not native:
+    network, native = node.read(NETWORK), node.native_tables(family)
+    if not node.has(NETWORK) and not native:
         node.tools(family)
     listed = [name for kind, name in native if kind == NFT_FAMILIES[family]]
     tables: dict[str, Table | NftTable] = dict(read_node_rules(node, family, native_tables=listed).tables)
@@ -48,11 +49,11 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) 
             tables[TABLE] = table.without_clients()
         elif table is not None:
             tables[f"{kind} {name}"] = table
-    routing = Routing(network, family) if family in network.get("routes", ()) else None
-    if network and not routing:
+    routing = Routing(network, family) if family in network.routes else None
+    if node.has(NETWORK) and not routing:
         notes.append(f"Routes and sysctls are not evaluated, because the node has more than {MOST_ROUTES} routes")
     servers = node.virtual_servers() or {}
-    if servers and not network:
+    if servers and not node.has(NETWORK):
         # A virtual server gets packets only if the node has its address.
         addresses = [*addresses, *([one for found in node.link_addresses().values() for one in found]
                                    or [split_key(key)[1] for key in servers])]
@@ -73,7 +74,7 @@ def missing_parts(node: NodeState, rules: RuleSet) -> Iterator[str]:
     with suppress(BackendError):
         dumps = list(node.dumps(rules.family).values())
         texts = [dump.text for dump in dumps]
-        if len(dumps) == 1 and not node.network():
+        if len(dumps) == 1 and not node.has(NETWORK):
             yield from filter(None, [legacy_advice(dumps[0], rules.family)])
     if node.virtual_servers() is None and any(re.search(r"--match-set KUBE-(?:6-)?CLUSTER-IP ", one) for one in texts):
         yield ("kube-proxy is in IPVS mode. IPVS picks the endpoint after these rules, and is not evaluated without "
@@ -82,7 +83,7 @@ def missing_parts(node: NodeState, rules: RuleSet) -> Iterator[str]:
     if sets:
         yield f"These ipsets are unknown without the output of ipset save: {one_line(', '.join(sorted(sets)))}"
     yield from node.warnings
-    if not node.network():
+    if not node.has(NETWORK):
         parts = {"routes, sysctls and flows": True, "iptables rules": not texts,
                  "nftables tables": not node.all_tables(),
                  "the node's addresses (node_addresses, --address)": rules.local == LOOPBACK[rules.family]}

@@ -28,6 +28,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module im
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, NFTABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
@@ -63,9 +64,9 @@ def diagnose(found: Detection, cluster: Cluster, context: RunContext, changing: 
 
 def sysctl_findings(node: NodeState) -> Iterator[Finding]:
     """Yield the findings about sysctls that no trace evaluates. Without routes, a trace evaluates none."""
-    yield from capacity_findings(node.network().get("sysctls") or {
+    yield from capacity_findings(node.read(NETWORK).sysctls or {
         name: node.sysctl(name) for name in ("net.netfilter.nf_conntrack_count", "net.netfilter.nf_conntrack_max")})
-    if not node.network() and node.sysctl("net/ipv4/ip_forward") == "0":
+    if not node.has(NETWORK) and node.sysctl("net/ipv4/ip_forward") == "0":
         # Single interfaces can still forward packets.
         yield finding("warning", "", "net.ipv4.ip_forward is 0, so the node probably forwards no packets of pods")
 
@@ -93,7 +94,7 @@ def _of_family(view: NodeView, node: NodeState, changing: Collection[str]) -> It
         # Its CNI has not started, or the node is not meant to reach pods.
         yield finding("not-diagnosed", "", f"delivery is not checked, because no {view.family} route leads to pods")
         return
-    if not node.network():
+    if not node.has(NETWORK):
         yield finding("not-diagnosed", "", "saved files have no routes, sysctls and flows, so only rules are checked")
     yield from option_findings(view)
     yield from delivery_findings(view)

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import EXTERNAL_IP, NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.flows import UDP_FLOWS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
@@ -34,7 +35,7 @@ def flow_findings(view: NodeView, node: NodeState, changing: Collection[str]) ->
             frontends.update({one[1:]: (port.name, {address_number(each.ip) for each in endpoints})
                               for one in view.frontends(port) if one[0] != EXTERNAL_IP})
     services: dict[str, set[str]] = {}
-    for address, number, target, _port, answered in node.udp_flows(view.family) if frontends else ():
+    for address, number, target, _port, answered in node.read(UDP_FLOWS[view.family]) if frontends else ():
         name, valid = frontends.get((address_number(address), number), ("", set()))
         receiver = address_number(target)
         # A proxy on the node may take the flows. If the rules differ from the cluster, the flows follow the rules.

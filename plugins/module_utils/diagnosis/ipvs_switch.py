@@ -46,6 +46,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addr
     parse_address,
     parse_network,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import connect, sender
@@ -87,13 +88,13 @@ def check_ipvs_node(params: dict[str, Any], objects: Sequence[Any], context: Run
 
 
 def _without_ipvs(view: IpvsView, node: NodeState) -> RuleSet:
-    rules, family, network = view.rules, view.family, node.network()
+    rules, family, network = view.rules, view.family, node.read(NETWORK)
     tables = {name: table._replace(chains={chain: () if view.is_own(name, chain) else found
                                            for chain, found in table.chains.items()})
               for name, table in rules.iptables.items()}
-    links = {name: link for name, link in network["links"].items() if name != IPVS_INTERFACE}
-    routing = rules.routing and Routing({**network, "links": links, "routes": {family: [
-        one for one in rules.routing.routes if IPVS_INTERFACE not in one.interfaces]}}, family)
+    links = {name: link for name, link in network.links.items() if name != IPVS_INTERFACE}
+    routing = rules.routing and Routing(network._replace(links=links, routes={family: [
+        one for one in rules.routing.routes if IPVS_INTERFACE not in one.interfaces]}), family)
     addresses = Addresses.of(family, {name: [one for one in found if family_of(one) == family]
                                       for name, found in node.link_addresses().items() if name in links})
     return RuleSet(family, {**rules.tables, **tables}, addresses, rules.find_set, routing)

@@ -1,11 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Copies the state of a node to JSON, so that the controller can compare it with later states of the cluster."""
+"""Copies the state of a node to JSON, for ``collect`` and ``explain``, and reads such a copy."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -19,11 +19,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables, base_name
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.all_parts import PARTS
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 
-def capture(node: NodeState) -> dict[str, Any]:
-    """Return all rules, sets, routes and UDP flows of a node, and the facts that were read so far."""
+def capture(node: NodeState, more: Iterable[Part[Any]] = ()) -> dict[str, Any]:
+    """Return all rules, sets and small parts of a node. ``more``: parts that higher layers define."""
     def iptables(family: str) -> dict[str, Any]:
         tools, dumps = node.tools(family), node.dumps(family)
         return {"default": tools.default, "backends": {
@@ -37,8 +39,6 @@ def capture(node: NodeState) -> dict[str, Any]:
         with suppress(NetfilterError):
             readers.update({f"{kind} {name}": partial(node.table_text, kind, name)
                             for kind, name in node.native_tables(family)})
-        with suppress(FlowError):
-            node.udp_flows(family)
     parts, errors = {}, {}
     for name, read in readers.items():
         try:
@@ -46,9 +46,10 @@ def capture(node: NodeState) -> dict[str, Any]:
         except NetfilterError as error:
             # This matters only to a comparison that needs the part.
             errors[name] = [str(error), isinstance(error, BackendError) and error.missing]
-    for fact in (node.hostname, node.families, node.addresses, node.local_routes, partial(node.local_routes, True),
-                 node.interfaces, node.network, node.all_tables, node.virtual_servers, partial(node.programs, ())):
-        fact()
+    for part in (*PARTS, *more):
+        # The copy then lacks this part.
+        with suppress(FlowError):
+            node.has(part)
     return {"parts": parts, "errors": errors, "facts": node.facts, "notes": node.notes}
 
 

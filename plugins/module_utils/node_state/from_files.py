@@ -9,7 +9,7 @@ import os
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import (
     NO_MEMORY,
@@ -21,23 +21,23 @@ from ansible_collections.metal.nodenet.plugins.module_utils.files.content import
 from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import is_terminal_line, skipped_note
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, SaveFormatError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import IptablesTools
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import BACKENDS, base_name
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipsets import read_ipsets
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.iptables import read_iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipvs import read_ipvsadm
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.nftables import read_nftables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import SavedRules, saved_tools
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.all_parts import PARTS
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part, SavedFile
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.host import HOSTNAME
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.nft_tables import RULESET_FILE
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
-IPSETS, NFT_RULES, SYSCTLS, IPVSADM, IP_ADDR = "ipset-save", "nft", "sysctl", "ipvsadm-save", "ip-addr"
+_IPSETS = SavedFile("ipset-save", "ipset save", read_ipsets)
 #: The suffixes of a node's files, with the commands that print their content.
 COMMANDS = {**{f"{tool}{backend}-save": f"{tool}{backend}-save" for tool in ("iptables", "ip6tables")
                for backend in ("", "-nft", "-legacy")},
-            IPSETS: "ipset save", NFT_RULES: "nft list ruleset", SYSCTLS: "sysctl net", IPVSADM: "ipvsadm -Sn",
-            IP_ADDR: "ip addr"}
+            **{file.suffix: file.command for file in (_IPSETS, *(file for part in PARTS for file in part.files))}}
 #: What can follow a suffix.
 ENDINGS = ("", ".txt", ".json", ".gz", ".txt.gz", ".json.gz")
 #: The files of a node by suffix. A support bundle can have one for each table.
@@ -63,44 +63,23 @@ class SavedState(NodeState):
         super().__init__()
         self._path, self.bundle = path, bundle
         self._files = dict(find_node_files(path) if files is None else files)
-        self.facts["hostname"] = os.path.basename(path)
+        self.facts[HOSTNAME.key] = os.path.basename(path)
         for suffix, (first, *others) in self._files.items() if not bundle else ():
             self._files[suffix] = [first]
             self.warnings += [f"{one.title} is skipped, because {first.title} exists" for one in others]
 
-    def all_tables(self) -> list[str]:
-        """Return family and name of all nftables tables; none without their file."""
-        try:
-            return list(self._listings())
-        except BackendError:
-            return []
-
-    def sysctl(self, name: str) -> str:
-        """Return the value of a sysctl such as ``net/ipv4/ip_forward``; empty if it is unknown."""
+    def _load(self, part: Part[Any]) -> None:
         with suppress(BackendError):
-            return self._content(SYSCTLS, _read_sysctls).get(name.replace("/", "."), "")
-        return ""
-
-    def virtual_servers(self) -> Servers | None:
-        """Return the virtual servers of IPVS; None without their file."""
-        with suppress(BackendError):
-            return self._content(IPVSADM, read_ipvsadm)
-        return None
-
-    def link_addresses(self) -> dict[str, list[str]]:
-        """Return the addresses of each interface; nothing without their file."""
-        with suppress(BackendError):
-            return self._content(IP_ADDR, _read_addresses)
-        return {}
-
-    def _listings(self) -> dict[str, str]:
-        return self._content(NFT_RULES, read_nftables)
+            if part.files and (value := part.from_files(*map(self._content, part.files))) is not None:
+                self.facts[part.key] = value
 
     def _read_sets(self) -> Mapping[str, CurrentSet]:
-        return self._content(IPSETS, read_ipsets)
+        sets: Mapping[str, CurrentSet] = self._content(_IPSETS)
+        return sets
 
     def _list_table(self, family: str, name: str) -> str | None:
-        return self._listings().get(f"{family} {name}")
+        listings: Mapping[str, str] = self._content(RULESET_FILE)
+        return listings.get(f"{family} {name}")
 
     def _find_tools(self, family: str) -> IptablesTools:
         found, plain = [], f"{base_name(family)}-save"
@@ -112,14 +91,14 @@ class SavedState(NodeState):
             raise self._missing(plain)
         return saved_tools(family, found, self._advice(plain), self.warnings)
 
-    def _content(self, suffix: str, parse: Callable[[str, list[int]], _Value]) -> _Value:
-        def read() -> _Value:
-            for file in self._files.get(suffix, ()):
-                if (content := self._read(file, suffix, parse)) is not None:
+    def _content(self, saved: SavedFile) -> Any:
+        def read() -> Any:
+            for file in self._files.get(saved.suffix, ()):
+                if (content := self._read(file, saved.suffix, saved.parse)) is not None:
                     return content
-            raise self._missing(suffix)
+            raise self._missing(saved.suffix)
 
-        return self._once(("file", suffix), read)
+        return self._once(("file", saved.suffix), read)
 
     def _read(self, file: InputFile, suffix: str, parse: Callable[[str, list[int]], _Value]) -> _Value | None:
         """Return the parsed file. In a support bundle, a command may have failed: then warn, and return None."""
@@ -161,23 +140,3 @@ class SavedState(NodeState):
             if names:
                 return f". These files were not read: {one_line(', '.join(names))}"
         return ""
-
-
-def _read_sysctls(text: str, _skipped: list[int]) -> dict[str, str]:
-    values = dict(re.findall(r"(?m)^(net\.\S+) = (\d{1,20}) *$", text))
-    if not values:
-        raise InputError("has no line such as net.ipv4.ip_forward = 1")
-    return values
-
-
-def _read_addresses(text: str, _skipped: list[int]) -> dict[str, list[str]]:
-    links: dict[str, list[str]] = {}
-    current: list[str] = []
-    for name, address in re.findall(r"(?m)^ *\d+: ([^\s:@]+)| inet6? ([0-9a-f.:]+)", text):
-        if name:
-            current = links.setdefault(name, [])
-        else:
-            current.append(address)
-    if not links:
-        raise InputError("has no interface")
-    return links

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
+from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
@@ -24,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 #: A program that usually runs in a container, with iptables tools that print its rules as it writes them.
@@ -63,6 +65,10 @@ class KernelState(NodeState):
         """Return those of these ipsets that exist, with their references. Other sets are not read."""
         wanted = tuple(names)
         return self._once(("sets", wanted), lambda: Ipset().read(wanted, needed))
+
+    def _load(self, part: Part[Any]) -> None:
+        if part.read:
+            self.facts[part.key] = part.read(self)
 
     def _read_sets(self) -> Mapping[str, CurrentSet]:
         return Ipset().read_all()

@@ -5,48 +5,48 @@
 
 from __future__ import annotations
 
-import os
 import threading
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers, VirtualServer
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import interfaces
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
     AUTO,
     CurrentRules,
     IptablesTools,
-    node_families,
     select_rules,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import udp_destinations
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import LocalRoute
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipvs import read_virtual_servers
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import nft_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    FELIX_PROGRAMS,
-    PROXY_PROGRAMS,
     OtherProgram,
-    running_programs,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
-    LINK_SYSCTLS,
-    Link,
-    read_network,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, CurrentSet
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.addresses import (
+    ADDRESSES,
+    BROADCAST_ROUTES,
+    INTERFACES,
+    LOCAL_ROUTES,
+    SAVED_ADDRESSES,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.host import (
+    ALL_FAMILIES,
+    ENABLED_FAMILIES,
+    HOSTNAME,
+    PROGRAMS,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.ipvs import VIRTUAL_SERVERS
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.nft_tables import NFT_TABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import sysctl_part
 
 _Value = TypeVar("_Value")
-_NETWORK_SYSCTLS = (
-    *(f"net.ipv4.conf.all.{name}" for name in LINK_SYSCTLS), "net.ipv6.conf.all.forwarding",
-    "net.bridge.bridge-nf-call-iptables", "net.bridge.bridge-nf-call-ip6tables",
-    "net.netfilter.nf_conntrack_count", "net.netfilter.nf_conntrack_max")
 
 
 class NodeState:
@@ -61,7 +61,7 @@ class NodeState:
     bundle = ""
 
     def __init__(self) -> None:
-        #: The results of :meth:`fact`.
+        #: The small parts that are known so far, by key, as values that JSON can hold.
         self.facts: dict[str, Any] = {}
         #: How parts were read, where that is unusual.
         self.notes: list[str] = []
@@ -97,6 +97,9 @@ class NodeState:
     def _list_table(self, _family: str, _name: str) -> str | None:
         return None
 
+    def _load(self, part: Part[Any]) -> None:
+        """Add a small part to ``facts``, if this state has it."""
+
     # --- rules ---
 
     def tools(self, family: str) -> IptablesTools:
@@ -130,12 +133,12 @@ class NodeState:
 
     def all_tables(self) -> list[str]:
         """Return family and name of all nftables tables, such as ``inet firewalld``."""
-        return self.fact("nftables tables", nft_tables, [])
+        return self.read(NFT_TABLES)
 
     def native_tables(self, family: str) -> list[tuple[str, str]]:
         """Return family and name of the nftables tables that packets meet, except those that iptables shows."""
         try:
-            shown = {name for backend, dump in self.dumps(family).items() if backend == NFT or not self.network()
+            shown = {name for backend, dump in self.dumps(family).items() if backend == NFT or not self.has(NETWORK)
                      for name in dump.tables if not any(f"`{name}'" in text for text in dump.notices)}
         except BackendError:
             shown = set()
@@ -161,70 +164,50 @@ class NodeState:
 
     # --- small parts ---
 
-    def fact(self, name: str, read: Callable[[], _Value], unknown: object) -> _Value:
-        """Return a small part that JSON can hold. ``read`` reads it on this machine, so other states never call it."""
-        if name not in self.facts:
-            self.facts[name] = read() if self.is_live else unknown
-        found: _Value = self.facts[name]
-        return found
+    def has(self, part: Part[Any]) -> bool:
+        """Return whether a part is known."""
+        if part.key not in self.facts:
+            self._once(("load", part.key), partial(self._load, part))
+        return part.key in self.facts
+
+    def read(self, part: Part[_Value]) -> _Value:
+        """Return a part. One that is not known is empty, so ask :meth:`has` before you conclude anything from that."""
+        return self._once(("part", part.key),
+                          lambda: part.from_json(self.facts[part.key] if self.has(part) else part.unknown))
 
     def hostname(self) -> str:
         """Return the host name in lower case, as Kubernetes uses it; empty if it is unknown."""
-        return self.fact("hostname", lambda: os.uname().nodename.strip().lower(), "")
+        return self.read(HOSTNAME)
 
     def families(self, include_disabled: bool = False) -> Sequence[str]:
         """Return the address families; see ``node_families``."""
-        return self.fact("all families" if include_disabled else "families", partial(node_families, include_disabled),
-                         FAMILIES)
+        return self.read(ALL_FAMILIES if include_disabled else ENABLED_FAMILIES)
 
     def addresses(self) -> list[str]:
         """Return the addresses of all interfaces."""
-        return self.fact("addresses", interfaces.local_addresses, [])
+        return self.read(ADDRESSES)
 
     def local_routes(self, broadcast: bool = False) -> list[LocalRoute]:
         """Return the routes to local addresses, or those to broadcast addresses."""
-        return [LocalRoute(*one) for one in self.fact(
-            "broadcast routes" if broadcast else "local routes", partial(interfaces.local_routes, broadcast), [])]
+        return self.read(BROADCAST_ROUTES if broadcast else LOCAL_ROUTES)
 
     def interfaces(self) -> list[str]:
         """Return the names of all interfaces."""
-        return self.fact("interfaces", lambda: sorted(interfaces.interfaces()), [])
-
-    def network(self) -> dict[str, Any]:
-        """Return the result of ``read_network`` with the ``sysctls`` that concern all links; empty if it is unknown."""
-        return self.fact("network", lambda: {**read_network(), "sysctls": {
-            name: _read_sysctl(name.replace(".", "/")) for name in _NETWORK_SYSCTLS}}, {})
+        return self.read(INTERFACES)
 
     def virtual_servers(self) -> Servers | None:
         """Return the virtual servers of IPVS; None if it is not loaded, or if they were not saved."""
-        def convert() -> Servers | None:
-            found = self.fact("ipvs", read_virtual_servers, None)
-            return found and {key: VirtualServer(*one) for key, one in found.items()}
-
-        return self._once("ipvs", convert)
+        return self.read(VIRTUAL_SERVERS)
 
     def link_addresses(self) -> dict[str, list[str]]:
         """Return the addresses of each interface, without prefix lengths; nothing if they are unknown."""
-        return {name: [text.partition("/")[0] for text in Link(*link).addresses]
-                for name, link in self.network().get("links", {}).items()}
-
-    def udp_flows(self, family: str) -> list[tuple[str, int, str, int, bool]]:
-        """Return the result of ``udp_destinations``."""
-        return self.fact(f"{family} flows", partial(udp_destinations, family), [])
+        return self.read(SAVED_ADDRESSES) or {name: [text.partition("/")[0] for text in link.addresses]
+                                              for name, link in self.read(NETWORK).links.items()}
 
     def sysctl(self, name: str) -> str:
         """Return the value of a sysctl such as ``net/ipv4/ip_forward``; empty if it is unknown."""
-        return self.fact(name, partial(_read_sysctl, name), "")
+        return self.read(sysctl_part(name))
 
     def programs(self, names: Sequence[str]) -> list[OtherProgram]:
         """Return the processes of ``PROXY_PROGRAMS`` or ``FELIX_PROGRAMS``."""
-        found = self.fact("programs", partial(running_programs, (*PROXY_PROGRAMS, *FELIX_PROGRAMS)), [])
-        return [OtherProgram(*one) for one in found if one[0] in names]
-
-
-def _read_sysctl(name: str) -> str:
-    try:
-        with open(f"/proc/sys/{name}", encoding="ascii") as file:
-            return file.read().strip()
-    except OSError:
-        return ""
+        return [program for program in self.read(PROGRAMS) if program.name in names]

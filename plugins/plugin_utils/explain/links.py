@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, SNAT
@@ -67,14 +68,14 @@ def lost_reply(question: Question, hop: Hop, state: NodeState, following: NodeSt
 
 
 def _routing(question: Question, state: NodeState) -> Routing | None:
-    network, family = state.network(), question.frontend.family
-    return Routing(network, family) if family in network.get("routes", ()) else None
+    network, family = state.read(NETWORK), question.frontend.family
+    return Routing(network, family) if family in network.routes else None
 
 
 def outer_packets(question: Question, first: str, state: NodeState, interface: str,
                   second: str) -> Iterator[tuple[str, dict[str, Any]]]:
     """Yield each node with each packet that must pass it, if this interface of the first node is a tunnel."""
-    link = Link(*state.network().get("links", {}).get(interface, ("", [], {})))
+    link = state.read(NETWORK).links.get(interface, Link("", [], {}))
     ends = [address for node in (first, second) for address in question.addresses_of(node)[:1]]
     if link.kind not in ("vxlan", "ipip") or len(ends) < 2:
         return

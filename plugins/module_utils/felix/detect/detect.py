@@ -16,9 +16,9 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, node_name_of, read_input
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.parameters import OPTIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import (
+    LOCAL_SOURCES,
     Configuration,
     Setting,
-    local_sources,
     of_cluster,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import FIP_DNAT
@@ -61,7 +61,7 @@ def detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
     if felix and not params["takeover"] and "calico" in node.table_names():
         return Detection(params, {}, not_compared=f"{describe(felix)} in nftables mode. Its rules are in the nftables "
                                                   "table calico, and this module manages those of iptables mode")
-    local = local_sources(node)
+    local = node.read(LOCAL_SOURCES)
     file = ClusterFile.from_params(params)
     if objects is None and file:
         objects = read_input(file, warnings)

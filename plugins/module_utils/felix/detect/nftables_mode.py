@@ -9,8 +9,8 @@ from collections.abc import Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import (
+    LOCAL_SOURCES,
     Configuration,
-    local_sources,
     of_cluster,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import supported_version
@@ -31,11 +31,11 @@ def nftables_mode(node: NodeState, objects: Sequence[Any], node_name: str) -> tu
     if not felix:
         return None, ""
     warnings: list[str] = []
-    configuration = Configuration([*local_sources(node), *of_cluster(objects, node_name, warnings)], warnings)
+    configuration = Configuration([*node.read(LOCAL_SOURCES), *of_cluster(objects, node_name, warnings)], warnings)
     mode: str = configuration.read("nftablesmode").value
     version = supported_version(configuration.read("calicoversion").value)
     if not mode and version is not None:
         mode = "auto" if tuple(map(int, version.split("."))) >= _AUTOMATIC else "disabled"
     if "operator" in configuration.read("clustertype").value.split(","):
         return mode, "operator"
-    return mode, "environment" * bool(Configuration(local_sources(node), warnings).read("nftablesmode").value)
+    return mode, "environment" * bool(Configuration(node.read(LOCAL_SOURCES), warnings).read("nftablesmode").value)

@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
     FELIX_PROGRAMS,
     OtherProgram,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 _VARIABLE = "felix_"
@@ -84,13 +85,14 @@ class Configuration:
         return Setting(parameter.default, "default")
 
 
-def local_sources(node: NodeState) -> list[Source]:
+def _known_parameters(node: NodeState) -> list[Source]:
     """Return the sources of the Felix on a node. Only known parameters are kept, because others can be secrets."""
-    def read() -> list[Source]:
-        return [Source(name, {key: value for key, value in values.items() if key in PARAMETERS})
-                for name, values in _of_process(node.programs(FELIX_PROGRAMS))]
+    return [Source(name, {key: value for key, value in values.items() if key in PARAMETERS})
+            for name, values in _of_process(node.programs(FELIX_PROGRAMS))]
 
-    return [Source(*one) for one in node.fact("felix", read, [])]
+
+LOCAL_SOURCES = Part("felix", "configuration of Felix", read=_known_parameters,
+                     from_json=lambda sources: [Source(*source) for source in sources], unknown=[])
 
 
 def _of_process(programs: Sequence[OtherProgram]) -> Iterator[Source]:

@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
     PROXY_PROGRAMS,
     OtherProgram,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 _DEFAULT_ADDRESS = "127.0.0.1:10249"
@@ -41,6 +42,9 @@ _metrics_field = re.compile(r"""^\s*"?metricsBindAddress"?:\s*["']?([0-9A-Za-z.:
 _build = re.compile(r'^kubernetes_build_info\{[^}]*git_version="(v[1-9][^"]*)"', re.MULTILINE).search
 _synced = re.compile(r"^kubeproxy_sync_proxy_rules_last_timestamp_seconds(?:\{.*\})? (\S+)", re.MULTILINE).findall
 _counter = re.compile(r"^kubeproxy_iptables_(\w+)_packets_total (\S+)", re.MULTILINE).findall
+#: The pages of kube-proxy by path, and the node's name on its command line.
+PROXY_ANSWERS: Part[dict[str, str]] = Part("kube-proxy", "answers of kube-proxy", from_json=dict, unknown={},
+                                           read=lambda node: _ask(node.programs(PROXY_PROGRAMS)))
 
 
 class RunningProxy(NamedTuple):
@@ -58,7 +62,7 @@ class RunningProxy(NamedTuple):
 
 def ask_proxy(node: NodeState) -> RunningProxy | None:
     """Return what the kube-proxy on a node says; None if there is none, or if it does not answer."""
-    answers = _answers(node)
+    answers = node.read(PROXY_ANSWERS)
     with suppress(ValueError, LookupError):
         configuration = json.loads(answers["/configz"])[_GROUP]
         options = options_in_configuration(configuration)
@@ -70,7 +74,7 @@ def ask_proxy(node: NodeState) -> RunningProxy | None:
 
 def last_sync(node: NodeState) -> float | None:
     """Return when kube-proxy last updated the rules of any family, in seconds since 1970; None if that is unknown."""
-    return max(map(float, _synced(_answers(node).get("/metrics", ""))), default=None)
+    return max(map(float, _synced(node.read(PROXY_ANSWERS).get("/metrics", ""))), default=None)
 
 
 def packet_counters(node: NodeState) -> dict[str, int]:
@@ -79,11 +83,7 @@ def packet_counters(node: NodeState) -> dict[str, int]:
     The keys are ``ct_state_invalid_dropped`` and ``localhost_nodeports_accepted``. One that it does not count is
     missing: kube-proxy does so since version 1.31, if the kernel supports it.
     """
-    return {name: int(float(value)) for name, value in _counter(_answers(node).get("/metrics", ""))}
-
-
-def _answers(node: NodeState) -> dict[str, str]:
-    return node.fact("kube-proxy", lambda: _ask(node.programs(PROXY_PROGRAMS)), {})
+    return {name: int(float(value)) for name, value in _counter(node.read(PROXY_ANSWERS).get("/metrics", ""))}
 
 
 def _ask(programs: Sequence[OtherProgram]) -> dict[str, str]:

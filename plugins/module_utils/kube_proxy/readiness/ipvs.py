@@ -17,11 +17,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import ServicePorts
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.topology import select_endpoints
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
     parse_address,
     parse_network,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 #: Of files with the same name, systemd reads only that in the last of these directories.
@@ -55,9 +55,9 @@ def server_findings(scheduler: str, foreign: Collection[str]) -> Iterator[Findin
 
 def service_findings(services: ServicePorts, options: ProxyOptions, node: NodeState) -> Iterator[Finding]:
     """Yield findings about external addresses and traffic policies."""
-    answering = [parse_network(text) for name, link in node.network()["links"].items() if name != IPVS_INTERFACE
+    answering = [parse_network(text) for name, link in node.read(NETWORK).links.items() if name != IPVS_INTERFACE
                  and max(node.sysctl(f"net/ipv4/conf/{one}/arp_ignore") for one in ("all", name)) in ("0", "3")
-                 for text in Link(*link).addresses if ":" not in text]
+                 for text in link.addresses if ":" not in text]
     for port, endpoints in zip(services.ports, services.endpoints):
         where = port.name, port.key.protocol, port.port
         announced = tuple(ip for ip in port.external_ips + port.load_balancer_vips if ip not in options.local_addresses

@@ -10,8 +10,9 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link, Route
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import Network
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
@@ -90,14 +91,10 @@ def _effect(route: Route | None) -> object:
 class Routing:
     """The links, routes and sysctls of a node in one address family."""
 
-    def __init__(self, network: Mapping[str, Any], family: str) -> None:
-        """``network``: see ``NodeState.network``."""
+    def __init__(self, network: Network, family: str) -> None:
         self.family = family
-        self.links = {name: Link(*one) for name, one in network["links"].items()}
-        self.sysctls: Mapping[str, str] = network["sysctls"]
-        self.routes = [route._replace(interfaces=tuple(route.interfaces))
-                       for route in (Route(*one) for one in network["routes"][family])]
-        self._rules = [(rule, list(_selectors(rule))) for rule in network["rules"][family] or _DEFAULT_RULES]
+        self.links, self.sysctls, self.routes = network.links, network.sysctls, network.routes[family]
+        self._rules = [(rule, list(_selectors(rule))) for rule in network.rules[family] or _DEFAULT_RULES]
         #: Whether routes can depend on more than the destination.
         self.has_selectors = any(selectors for _rule, selectors in self._rules)
         self._table = lru_cache(maxsize=None)(

@@ -1,0 +1,28 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The name of the node, its address families and its processes."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import node_families
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
+                FELIX_PROGRAMS,
+                PROXY_PROGRAMS,
+                OtherProgram,
+                running_programs,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
+
+HOSTNAME = Part("hostname", "host name", read=lambda _node: os.uname().nodename.strip().lower(), from_json=str,
+                unknown="")
+ENABLED_FAMILIES: Part[Sequence[str]] = Part(
+    "families", "address families", read=lambda _node: node_families(False), from_json=tuple, unknown=FAMILIES)
+ALL_FAMILIES: Part[Sequence[str]] = Part(
+    "all families", "address families", read=lambda _node: node_families(True), from_json=tuple, unknown=FAMILIES)
+PROGRAMS = Part("programs", "processes", read=lambda _node: running_programs((*PROXY_PROGRAMS, *FELIX_PROGRAMS)),
+                from_json=lambda programs: [OtherProgram(*program) for program in programs], unknown=[])

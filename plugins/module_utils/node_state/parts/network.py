@@ -1,0 +1,52 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The links, routes and routing rules of the node, with the sysctls that concern all links."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
+    LINK_SYSCTLS,
+    Link,
+    Route,
+    read_network,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import read_sysctl
+
+_SYSCTLS = (
+    *(f"net.ipv4.conf.all.{name}" for name in LINK_SYSCTLS), "net.ipv6.conf.all.forwarding",
+    "net.bridge.bridge-nf-call-iptables", "net.bridge.bridge-nf-call-ip6tables",
+    "net.netfilter.nf_conntrack_count", "net.netfilter.nf_conntrack_max")
+
+
+class Network(NamedTuple):
+    """What decides where the node sends a packet."""
+
+    #: By name.
+    links: Mapping[str, Link] = {}
+    #: By family. A family with more than ``MOST_ROUTES`` routes is missing.
+    routes: Mapping[str, Sequence[Route]] = {}
+    #: By family, with the keywords of ``ip rule``.
+    rules: Mapping[str, Sequence[Mapping[str, Any]]] = {}
+    #: By names such as ``net.ipv6.conf.all.forwarding``; empty if the kernel lacks one.
+    sysctls: Mapping[str, str] = {}
+
+
+def _read() -> dict[str, Any]:
+    return {**read_network(), "sysctls": {name: read_sysctl(name.replace(".", "/")) for name in _SYSCTLS}}
+
+
+def _from_json(network: Mapping[str, Any]) -> Network:
+    if not network:
+        return Network()
+    routes = {family: [route._replace(interfaces=tuple(route.interfaces)) for route in (Route(*row) for row in rows)]
+              for family, rows in network["routes"].items()}
+    return Network({name: Link(*row) for name, row in network["links"].items()}, routes, network["rules"],
+                   network["sysctls"])
+
+
+NETWORK = Part("network", "routes and sysctls", read=lambda _node: _read(), from_json=_from_json, unknown={})
