@@ -130,15 +130,18 @@ def _outcomes(sent: Packets, ends: Sequence[End]) -> Iterator[Outcome]:
     for end in ends:
         if end.verdict == ACCEPT and (_goes_to_itself(end) or _excludes_receiver(end)):
             new_sources = of_itself if _goes_to_itself(end) else of_others
-            new_sources.setdefault(_translation(end), set()).add(end.branch.new_source)
+            for group in _groups(end):
+                new_sources.setdefault(group, set()).add(end.branch.new_source)
     for end in ends:
         if end.verdict != ACCEPT:
             # It does not matter where packets would have gone that are dropped.
             yield Outcome(end.verdict)
             continue
-        others, itself = (new_sources.get(_translation(end), set()) for new_sources in (of_others, of_itself))
-        if not (len(others) == len(itself) == 1 and (_goes_to_itself(end) or _excludes_receiver(end))):
-            others = itself = {end.branch.new_source}
+        others = itself = {end.branch.new_source}
+        for group in _groups(end) if _goes_to_itself(end) or _excludes_receiver(end) else ():
+            if len(of_others.get(group, ())) == len(of_itself.get(group, ())) == 1:
+                others, itself = of_others[group], of_itself[group]
+                break
         yield Outcome(ACCEPT, *_receiver(end.branch, sent), min(others), min(itself))
 
 
@@ -150,8 +153,14 @@ def _receiver(branch: Branch, sent: Packets) -> tuple[Ranges, Ranges]:
     return branch.packets.destination, ANY if keeps_ports else branch.packets.destination_port
 
 
-def _translation(end: End) -> object:
-    return end.branch.original, end.branch.packets.destination, end.branch.packets.destination_port
+def _groups(end: End) -> tuple[object, object]:
+    """Return keys for all ends with the same translation, and for those of them that arrive on the same interfaces.
+
+    kube-proxy can tell pods by their interface, and masquerade only the other clients.
+    """
+    packets = end.branch.packets
+    translation = end.branch.original, packets.destination, packets.destination_port
+    return translation, (translation, packets.in_interface)
 
 
 def _goes_to_itself(end: End) -> bool:
