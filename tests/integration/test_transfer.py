@@ -69,7 +69,7 @@ def test_order_and_unused_fields_do_not_matter(nft_node: Node, tmp_path: Path) -
     document = json.loads((tmp_path / "cluster.json").read_text())
     document["items"].reverse()
     document["items"][0]["metadata"]["resourceVersion"] = "4711"
-    document["items"].append({"kind": "Pod", "metadata": {"name": "any"}, "spec": {}})
+    document["items"].append({"kind": "Deployment", "metadata": {"name": "any"}, "spec": {}})
     (tmp_path / "cluster.json").write_text(json.dumps(document, indent=1))
     assert transfers(run(tmp_path, {"node-1": nft_node})) == (1, 0, 1)
 
