@@ -11,14 +11,19 @@ from __future__ import annotations
 import argparse
 import http.client
 import json
+import random
 import socket
 import sys
 from collections import Counter
 from urllib.parse import urlsplit
 
+#: Source ports of requests that expect no reply. Connection tracking remembers for minutes where such a request went.
+#: A later request with the same port would go there too, so these ports are below those that the kernel selects.
+LOST_PORTS = range(10000, 30000)
 
-def request_http(host: str, port: int, timeout: float) -> bytes:
-    connection = http.client.HTTPConnection(host, port, timeout=timeout)
+
+def request_http(host: str, port: int, timeout: float, source_port: int) -> bytes:
+    connection = http.client.HTTPConnection(host, port, timeout=timeout, source_address=("", source_port))
     try:
         connection.request("GET", "/")
         return connection.getresponse().read()
@@ -26,10 +31,11 @@ def request_http(host: str, port: int, timeout: float) -> bytes:
         connection.close()
 
 
-def request_udp(host: str, port: int, timeout: float) -> bytes:
+def request_udp(host: str, port: int, timeout: float, source_port: int) -> bytes:
     family = socket.AF_INET6 if ":" in host else socket.AF_INET
     with socket.socket(family, socket.SOCK_DGRAM) as client:
         client.settimeout(timeout)
+        client.bind(("", source_port))
         client.connect((host, port))
         client.send(b"request\n")
         return client.recv(2048)
@@ -39,7 +45,7 @@ def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=(__doc__ or "").partition("\n\n")[0])
     parser.add_argument("url")
     parser.add_argument("--times", type=int, default=30, help="number of requests")
-    parser.add_argument("--timeout", type=float, default=3, help="seconds to wait for a reply")
+    parser.add_argument("--timeout", type=float, default=10, help="seconds to wait for a reply")
     parser.add_argument("--pods", help="exactly these pods reply")
     parser.add_argument("--sources", help="the pods see exactly these client addresses")
     parser.add_argument("--refused", action="store_true", help="all connections are refused")
@@ -55,8 +61,9 @@ def main() -> None:
     sources: Counter[str] = Counter()
     errors: Counter[str] = Counter()
     for _request in range(arguments.times):
+        source_port = random.choice(LOST_PORTS) if arguments.unreachable else 0
         try:
-            reply = json.loads(request(str(url.hostname), int(url.port or 80), arguments.timeout))
+            reply = json.loads(request(str(url.hostname), int(url.port or 80), arguments.timeout, source_port))
         except OSError as error:
             errors["refused" if isinstance(error, ConnectionRefusedError) else str(error)] += 1
         else:

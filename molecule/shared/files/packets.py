@@ -39,7 +39,10 @@ JSON list with [SUCCEEDED, WHAT_HAPPENED] for each. All commands need root, Pyth
 from __future__ import annotations
 
 import ctypes
+import errno
+import itertools
 import json
+import random
 import socket
 import socketserver
 import sys
@@ -49,6 +52,10 @@ from concurrent.futures import ThreadPoolExecutor
 from typing import Any, NamedTuple
 
 PORT = 8080
+#: Source ports of requests that expect no reply. Connection tracking remembers for minutes where such a request went.
+#: A later request with the same port would go there too, so these ports are below those that the kernel selects.
+LOST_PORTS = range(10000, 30000)
+lost_requests = itertools.count(random.randrange(len(LOST_PORTS)))
 CLONE_NEWNET = 0x40000000
 #: Maximum deviation from an equal distribution, in standard deviations. A server exceeds it once in two million runs.
 MAX_DEVIATION = 5
@@ -159,7 +166,7 @@ def send_request(check: Check) -> dict[str, Any] | str:
         client.setsockopt(*(IPV6_RECVERR if v6 else IP_RECVERR), 1)
         client.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         try:
-            client.bind((check.get("source", ""), check.get("source_port", 0)))
+            bind(client, check)
             client.connect((address, int(port)))
             if kind == socket.SOCK_DGRAM:
                 client.send(b"request")
@@ -169,6 +176,18 @@ def send_request(check: Check) -> dict[str, Any] | str:
             return "refused"
         except OSError as error:
             return icmp_error(client) or str(error)
+
+
+def bind(client: socket.socket, check: Check) -> None:
+    source = check.get("source", "")
+    if "source_port" in check or "replies_from" in check:
+        return client.bind((source, check.get("source_port", 0)))
+    while True:
+        try:
+            return client.bind((source, LOST_PORTS[next(lost_requests) % len(LOST_PORTS)]))
+        except OSError as error:
+            if error.errno != errno.EADDRINUSE:
+                raise
 
 
 def icmp_error(client: socket.socket) -> str:
