@@ -10,7 +10,6 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
-from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
@@ -18,7 +17,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.modules.change_step import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import prefix_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes, runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import rollback_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.enforce import EnforcedPlan
@@ -29,6 +27,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of, results_folder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables, prefix_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 
 _ARGUMENTS = documented_arguments(DOCUMENTATION)
@@ -43,8 +42,9 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Carry out one step and return its result."""
         super().run(tmp, task_vars)
-        self._variables = task_vars or {}
-        warn_about_unknown(self._variables)
+        self._variables = Variables.of_task(self, task_vars)
+        self._value = self._variables.get
+        warn_about_unknown(self._variables.raw)
         step = self.validate_argument_spec(argument_spec=_ARGUMENTS)[1]["step"]
         steps: dict[str, Callable[[], dict[str, Any]]] = {
             "check_variables": dict, "start": self._start, "start_apply": self._start_apply,
@@ -94,7 +94,7 @@ class ActionModule(ActionBase):
         groups: dict[tuple[str, str], list[str]] = {}
         for host in self._value("ansible_play_hosts_all"):
             results = read_results(folder / host)
-            error = self._variables["hostvars"][host].get("fleet_error") or "; ".join(
+            error = self._variables.raw["hostvars"][host].get("fleet_error") or "; ".join(
                 dict.fromkeys(filter(None, map(error_of, results.values()))))
             problem = error or (plan and plan.node_problem(host, results))
             if problem:
@@ -155,7 +155,7 @@ class ActionModule(ActionBase):
 
     def _select_run(self) -> dict[str, Any]:
         hosts, read = self._value("ansible_play_hosts_all"), self._value("ansible_play_hosts")
-        fleet = runs.FleetRuns({host: self._variables["hostvars"][host]["fleet_status"] for host in read})
+        fleet = runs.FleetRuns({host: self._variables.raw["hostvars"][host]["fleet_status"] for host in read})
         selected, notes = str(self._value("fleet_wanted_run")), []
         try:
             if selected == runs.NEWEST:
@@ -177,7 +177,7 @@ class ActionModule(ActionBase):
 
     def _rolled_back(self) -> dict[str, Any]:
         result = self._value("fleet_rollback")
-        choice = runs.Choice(**self._variables["fleet_selection"]["choices"][self._value("inventory_hostname")])
+        choice = runs.Choice(**self._variables.raw["fleet_selection"]["choices"][self._value("inventory_hostname")])
         if not choice.undo:
             return {"outcome": [outcomes.UNCHANGED, choice.details]}
         details = f"{choice.details}: {', '.join(result['restored']) or 'nothing to restore'}"
@@ -189,7 +189,7 @@ class ActionModule(ActionBase):
         if not self._value("fleet_by_plan"):
             return None
         current = self._value("fleet_current_endpoints")
-        if current and boolean(self._value("nodenet_planned_input"), strict=False):
+        if current and self._variables.is_on("nodenet_planned_input"):
             raise ValueError("nodenet_planned_input: true contradicts nodenet_current_endpoints: true. Set one of them "
                              "to false")
         return EnforcedPlan(self._value("fleet_plan_file"), self._value("nodenet_plan"), current)
@@ -199,8 +199,5 @@ class ActionModule(ActionBase):
 
     def _results(self) -> dict[str, Any]:
         """Return the registered results of the modules that have run on this host."""
-        found = {name: self._variables.get(f"{prefix_of(name)}_result") for name in MODULE_ORDER}
+        found = {name: self._variables.raw.get(f"{prefix_of(name)}_result") for name in MODULE_ORDER}
         return {name: result for name, result in found.items() if result and not result.get("skipped")}
-
-    def _value(self, name: str) -> Any:
-        return self._templar.template(self._variables[name]) if name in self._variables else None

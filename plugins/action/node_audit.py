@@ -11,9 +11,8 @@ import os
 from typing import Any
 
 import ansible.constants as C
-from ansible.errors import AnsibleConnectionFailure, AnsibleError, AnsibleValueOmittedError
+from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import read_file
@@ -39,15 +38,20 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected impo
     read_collected,
     services_digest,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import KUBE_PROXY, RoleVariables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.collect import keep_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items, no_garbage_collection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options, rewrite_messages
+from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder, error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import (
+    KUBE_PROXY,
+    Variables,
+    audit_options,
+    audited_modules,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 
 display = Display()
@@ -63,9 +67,9 @@ class ActionModule(ActionBase):
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
-        self._variables = task_vars or {}
-        warn_about_unknown(self._variables)
-        folder, host = self._variable("nodenet_results_dir"), str(self._variables["inventory_hostname"])
+        self._variables = Variables.of_task(self, task_vars)
+        warn_about_unknown(self._variables.raw)
+        folder, host = self._variables.get("nodenet_results_dir"), str(self._variables.raw["inventory_hostname"])
         recorder = Recorder(str(folder), host, "node_audit") if folder else None
         try:
             super().run(tmp, task_vars)
@@ -80,7 +84,7 @@ class ActionModule(ActionBase):
             self._remove_tmp_path(self._connection._shell.tmpdir)
         if recorder:
             recorder.write(result)
-            if boolean(self._variable("nodenet_results_only"), strict=False):
+            if self._variables.is_on("nodenet_results_only"):
                 # The report shows the rest. Ansible keeps the results of all hosts in one process.
                 return {"changed": False, "skipped": result["verdict"] == FAILED, "verdict": result["verdict"]}
         return result
@@ -89,9 +93,11 @@ class ActionModule(ActionBase):
         given = arguments["modules"]
         if arguments["tolerance"] < 0:
             raise ValueError(f"tolerance: {arguments['tolerance']} is negative. Use a number of seconds")
-        roles = RoleVariables(self._variable, self._task.get_variable_manager().extra_vars)
-        options = self._options(arguments, roles, host)
-        by_default = given is None and self._variable("node_calico_nat") is None
+        modules = audited_modules(self._variables, bool(arguments["snapshot"].get("calico"))) if given is None else ()
+        of_roles = {name: audit_options(name, self._variables) for name in modules}
+        options = self._options(
+            arguments, {name: of_role.values for name, of_role in of_roles.items()} if given is None else given, host)
+        by_default = given is None and self._variables.get("node_calico_nat") is None
         request = AuditRequest({}, {}, [name for name in options if by_default and name != KUBE_PROXY])
         results: dict[str, dict[str, Any]] = {}
         sources = {}
@@ -106,7 +112,7 @@ class ActionModule(ActionBase):
             if source and results[name].get("traffic"):
                 name_endpoints(results[name]["traffic"], source.pod_names)
         if given is None:
-            results = {name: rewrite_messages(one, replacing_options(roles.names(name))) if one["findings"] else one
+            results = {name: rewrite_messages(one, of_roles[name].name_variables) if one["findings"] else one
                        for name, one in results.items()}
         # Reports read the findings of the modules.
         next(iter(results.values()))["findings"] += [finding("suspicious-input", "", note).to_json()
@@ -128,18 +134,16 @@ class ActionModule(ActionBase):
             keep_node(host, next(iter(request.modules.values()))["node_name"] or host, collected)
         return results
 
-    def _options(self, arguments: dict[str, Any], roles: RoleVariables, host: str) -> dict[str, dict[str, Any]]:
+    def _options(self, arguments: dict[str, Any], given: dict[str, Any], host: str) -> dict[str, dict[str, Any]]:
         """Return the options of each module that is compared."""
-        snapshot, given = arguments["snapshot"], arguments["modules"]
-        if given is None:
-            given = {name: roles.options(name) for name in roles.modules(bool(snapshot.get("calico")))}
+        snapshot = arguments["snapshot"]
         if not given:
             raise ValueError("there is nothing to compare, because all modules are switched off")
         options = {}
         for name, values in given.items():
             if name not in ARGUMENTS or not isinstance(values or {}, dict):
                 raise ValueError(f"modules: {short_repr(name)} is not one of {', '.join(ARGUMENTS)} with its options")
-            found = {"cluster": snapshot.get("path") or self._variable("node_cluster") or None, **(values or {})}
+            found = {"cluster": snapshot.get("path") or self._variables.get("node_cluster") or None, **(values or {})}
             other_inputs = {one for group in ARGUMENTS[name].get("mutually_exclusive", ()) for one in group}
             if not found["cluster"] or found.keys() & (other_inputs - {"cluster"}):
                 del found["cluster"]
@@ -169,17 +173,11 @@ class ActionModule(ActionBase):
     def _ask(self, request: AuditRequest) -> dict[str, Any]:
         """Run the module on the node."""
         result = self._execute_module(module_name="metal.nodenet.node_audit", module_args={"request": pack(request)},
-                                      task_vars=self._variables)
+                                      task_vars=self._variables.raw)
         if result.get("failed"):
             raise ValueError(error_of(result))
         response: dict[str, Any] = unpack(result["response"])
         return response
-
-    def _variable(self, name: str) -> Any:
-        try:
-            return self._templar.template(self._variables[name]) if name in self._variables else None
-        except AnsibleValueOmittedError:
-            return None
 
 
 def _audit_saved(request: AuditRequest) -> dict[str, Any]:

@@ -30,8 +30,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state imp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import counted
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog, FinishedLog
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import Collected, services_digest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import KUBE_PROXY
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.window import Window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import KUBE_PROXY
 
 #: Seconds by which a node can learn of a change earlier than the controller.
 _AHEAD = 1.0

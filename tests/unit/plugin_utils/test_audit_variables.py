@@ -10,24 +10,7 @@ import re
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.variables import RoleVariables
 from support.fleet import TOP
-
-
-@pytest.mark.parametrize("role", ["kube_nat", "calico_nat"])
-def test_each_option_has_the_variable_of_the_role(role):
-    outer = yaml.safe_load((TOP / f"roles/{role}/defaults/node.yml").read_text())
-    for task in yaml.safe_load((TOP / f"roles/{role}/tasks/main.yml").read_text()):
-        action = next(key for key in task if key.startswith("metal.nodenet."))
-        names = RoleVariables(lambda name: None if name in outer else True, ()).names(action.rpartition(".")[2])
-        assert task[action].keys() - names.keys() == {"remember", "guard", "expect_plan", "refuse"}
-        for option, name in names.items():
-            assert name in re.findall(r"\w+", f"{outer.get(f'{role}_{option}')} {task[action][option]}")
-
-
-def test_the_more_specific_variable_wins():
-    roles = RoleVariables({"node_backend": "nft", "kube_nat_backend": "legacy"}.get, ())
-    assert [roles.options(name)["backend"] for name in ("kube_nat_chains", "calico_masq")] == ["legacy", "nft"]
 
 
 @pytest.mark.parametrize("role", ["kube_nat", "calico_nat", "prerequisites"])

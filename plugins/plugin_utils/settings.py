@@ -1,0 +1,238 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Converts variables to the options of modules, for roles, playbooks and audits.
+
+The variables of the roles follow from the options of the modules. A task of the collection asks for them with variables
+of its own:
+
+- ``nodenet_role_options: true``: each option has a variable of the role ``kube_nat`` or ``calico_nat``.
+- ``nodenet_node_options: true``: the variables of the role ``node`` apply, too.
+- ``nodenet_task_options: {OPTION: VARIABLE}``: these variables give these options, if they are set.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any, NamedTuple
+
+from ansible.errors import AnsibleActionFail, AnsibleError, AnsibleUndefinedVariable, AnsibleValueOmittedError
+from ansible.module_utils.common.validation import check_type_list
+from ansible.module_utils.parsing.convert_bool import boolean
+from ansible.template import trust_as_template
+from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import ZONE_LABEL
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH
+from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_options
+from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options
+
+KUBE_PROXY = "kube_nat_chains"
+CALICO_MODULES = tuple(name for name in MODULE_ORDER if name != KUBE_PROXY)
+#: The variables of the role ``node`` by option.
+NODE_VARIABLES = {
+    "node_name": "node_name", "node_labels": "node_labels", "node_addresses": "node_addresses",
+    "expect_plan": "node_expect_plans",
+    **{option: f"node_{option}" for option in ("cluster", "state", "state_dir", "families", "backend", "lock_timeout",
+                                               "takeover", "verify", "diff_limit", "refuse", "remember", "guard")}}
+#: Options that all modules of Calico have. They share one variable.
+_CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
+#: Options without a variable.
+_INTERNAL = ("cluster_sha256", "review")
+#: Options that only concern runs that write.
+_OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
+#: Options for which an empty value is no value.
+_NOT_EMPTY = ("cluster", "families", "node_name", "node_addresses", "allowed_external_ips", "saves", "addresses",
+              "guard")
+
+
+class Variables:
+    """The variables of one task on one host."""
+
+    def __init__(self, values: Mapping[str, Any], templar: Any, extra: Collection[str] = ()) -> None:
+        #: The variables as Ansible has passed them, with templates.
+        self.raw = values
+        #: The names of the extra variables.
+        self.extra = extra
+        self._templar = templar
+
+    @classmethod
+    def of_task(cls, action: Any, task_vars: Mapping[str, Any] | None) -> Variables:
+        """Return the variables of the task that an action plugin runs."""
+        return cls(task_vars or {}, action._templar, action._task.get_variable_manager().extra_vars)
+
+    def get(self, name: str) -> Any:
+        """Return the value of a variable; None if it is not set. Raises ``AnsibleError`` for an invalid template."""
+        try:
+            return self._templar.template(self.raw[name]) if name in self.raw else None
+        except AnsibleValueOmittedError:
+            return None
+
+    def is_on(self, name: str, default: bool = False) -> bool:
+        """Return the value of a switch. Raises ``ValueError`` if it is no boolean."""
+        value = self.get(name)
+        try:
+            return default if value is None else bool(boolean(value))
+        except TypeError:
+            raise ValueError(f"{name}: {short_repr(value)} is neither true nor false") from None
+
+    def is_defined(self, name: str) -> bool:
+        """Return the result of Jinja's test, which is also false if the value is an undefined variable."""
+        return bool(self._templar.evaluate_expression(trust_as_template(f"{name} is defined")))
+
+
+class Options(NamedTuple):
+    """The options of one run of a module."""
+
+    values: dict[str, Any]
+    #: The variable that gave each option, or that the user would set for it.
+    variables: dict[str, str]
+
+    def name_variables(self, message: str) -> str:
+        """Return a message of the module with the names of variables instead of those of options."""
+        return replacing_options(self.variables)(message)
+
+
+def task_options(module: str, arguments: Mapping[str, Any], variables: Variables) -> Options:
+    """Return the options of a task. Its ``arguments``, such as ``module_defaults``, apply where no variable does."""
+    if variables.get("nodenet_role_options"):
+        is_node = bool(variables.get("nodenet_node_options"))
+        given = _role_options(module, variables, is_node)
+        options = Options({**arguments, **given.values}, given.variables)
+        if is_node:
+            _warn_about_state_dirs(module, variables)
+        _add_playbook_options(module, options, variables.get("fleet_options") or {})
+    else:
+        given = named_options(variables.get("nodenet_task_options") or {}, variables)
+        options = Options({**arguments, **given.values}, given.variables)
+    if module in (*ARGUMENTS, "nftables_readiness"):
+        options.values.update(kubespray_options(options.values, variables.get))
+    return options
+
+
+def named_options(names: Mapping[str, str], variables: Variables) -> Options:
+    """Return the options whose variables are set. ``names``: the variable of each option."""
+    values = {option: _read(variables, name, is_optional=True) for option, name in names.items()}
+    return Options(_with_a_value(values), dict(names))
+
+
+def audit_options(module: str, variables: Variables) -> Options:
+    """Return the options that the role ``node`` would pass to a module, without those that only concern writing."""
+    options = _role_options(module, variables, is_node=True, without=_OF_WRITING)
+    return Options(_with_a_value({**options.values, **kubespray_options(options.values, variables.get)}),
+                   options.variables)
+
+
+def audited_modules(variables: Variables, has_calico: bool) -> list[str]:
+    """Return the modules that are switched on. Raises ``ValueError``."""
+    modules = [KUBE_PROXY] if variables.is_on("node_kube_nat", True) else []
+    if variables.is_on("node_calico_nat", has_calico):
+        modules += [name for name in CALICO_MODULES if variables.is_on(prefix_of(name), True)]
+    return modules
+
+
+def prefix_of(module: str) -> str:
+    """Return what the variables of a module begin with."""
+    return "kube_nat" if module == KUBE_PROXY else f"calico_nat_{module.removeprefix('calico_')}"
+
+
+def role_variables(module: str) -> dict[str, list[str]]:
+    """Return the variables of each option in the module's own role, the most specific first."""
+    return {option: _role_names(module, option) for option in ARGUMENTS[module]["argument_spec"]
+            if option not in _INTERNAL}
+
+
+def _role_names(module: str, option: str) -> list[str]:
+    own = f"{prefix_of(module)}_{option}"
+    if module == KUBE_PROXY or option not in _CALICO_OPTIONS:
+        return [own]
+    if option == "dataplane" and module in ("calico_masq", "floating_ip"):
+        return [own, "calico_nat_dataplane"]
+    return ["calico_nat_expect_plans" if option == "expect_plan" else f"calico_nat_{option}"]
+
+
+def _role_options(module: str, variables: Variables, is_node: bool, without: Collection[str] = ()) -> Options:
+    values, sources = {}, {}
+    for option, names in role_variables(module).items():
+        if option in without:
+            continue
+        if is_node and option in NODE_VARIABLES:
+            # Modules, guard and node agent share one state directory.
+            names = [*(name for name in names if option != "state_dir" or name in variables.extra),
+                     NODE_VARIABLES[option]]
+        name, value = _first_set(names, variables, ARGUMENTS[module]["argument_spec"][option].get("default") is None)
+        if name == "node_labels":
+            zone = variables.get("node_zone")
+            name, value = ("node_zone", {ZONE_LABEL: zone}) if zone else (name, value or None)
+        elif name.endswith("_expect_plans"):
+            value = _plan_of(module, name, value)
+        values[option], sources[option] = value, name
+    values = _with_a_value(values)
+    # Inline data wins over the cluster file.
+    if any(option in values for group in ARGUMENTS[module].get("mutually_exclusive", ()) if "cluster" in group
+           for option in group if option != "cluster"):
+        values.pop("cluster", None)
+    return Options(values, sources)
+
+
+def _first_set(names: Iterable[str], variables: Variables, is_optional: bool) -> tuple[str, Any]:
+    """Return the first variable that is set, and its value; otherwise the last one, and None.
+
+    Null is the value "not set" of an option without a default. For the other options, it selects the next variable.
+    """
+    for name in names:
+        value = _read(variables, name, is_optional)
+        if value is not None or (is_optional and name in variables.raw and variables.is_defined(name)):
+            break
+    return name, value
+
+
+def _read(variables: Variables, name: str, is_optional: bool) -> Any:
+    """Return the value of an option's variable. Raises ``AnsibleActionFail``."""
+    try:
+        return variables.get(name)
+    except AnsibleError as error:
+        if is_optional and isinstance(error, AnsibleUndefinedVariable) and not variables.is_defined(name):
+            Display().warning(f"{name} is ignored: {error.message}")
+            return None
+        raise AnsibleActionFail(f"{name}: {error.message}") from None
+
+
+def _plan_of(module: str, name: str, plans: Any) -> Any:
+    if plans and not isinstance(plans, Mapping):
+        raise AnsibleActionFail(f"{name}: {short_repr(plans)} is not a dictionary with a plan for each module")
+    return (plans or {}).get(module)
+
+
+def _with_a_value(values: Mapping[str, Any]) -> dict[str, Any]:
+    return {option: value for option, value in values.items()
+            if value is not None and (value or option not in _NOT_EMPTY)}
+
+
+def _warn_about_state_dirs(module: str, variables: Variables) -> None:
+    shared = variables.get("node_state_dir")
+    for name, harmless in ((role_variables(module)["state_dir"][0], shared), ("persistence_state_dir", DEFAULT_PATH)):
+        path = variables.get(name)
+        if path not in (None, shared, harmless) and name not in variables.extra:
+            Display().warning(f"{name}: {path} is ignored, because modules, guard and node agent must share one "
+                              "directory. Set node_state_dir instead")
+
+
+def _add_playbook_options(module: str, options: Options, playbook: Mapping[str, Any]) -> None:
+    """Add what the playbooks plan and apply require, whatever the variables of the roles say."""
+    values, names = options
+    if playbook.get("guard"):
+        if values.get("guard"):
+            Display().warning(f"{names['guard']}: {values['guard']} is ignored, because this playbook arms its own "
+                              "guard. To use yours, set nodenet_commit_confirm: false")
+        values["guard"] = playbook["guard"]
+    if playbook.get("show_effects"):
+        values["refuse"] = []
+    elif playbook.get("refuse"):
+        if not values.get("refuse"):
+            names["refuse"] = "nodenet_refuse"
+        values["refuse"] = [*check_type_list(values.get("refuse") or []), *check_type_list(playbook["refuse"])]
+    if playbook.get("review") and module == KUBE_PROXY:
+        values["review"] = True
