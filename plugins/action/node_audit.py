@@ -29,6 +29,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes impo
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import FAILED, Finding, verdict_of
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.modules.node_audit import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.busy import audit_collected, audit_with_changes
@@ -105,7 +106,7 @@ class ActionModule(ActionBase):
             try:
                 sources[name] = self._add_module(request, name, values)
             except ValueError as error:
-                results[name] = public_result(name, {"failed": True, "msg": str(error), "warnings": []})
+                results[name] = public_result(name, RunResult(error=str(error)))
         if request.modules:
             results.update(_audit_saved(request) if arguments["saves"] else self._audit_node(request, arguments, host))
         for name, source in sources.items():

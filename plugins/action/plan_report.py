@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import time
 from collections.abc import Collection, Iterable, Mapping
 from datetime import datetime, timezone
 from pathlib import Path
@@ -197,7 +198,7 @@ def _file_age(audit: Audit, snapshot: dict[str, Any]) -> list[str]:
     if not audit.differing or not all(map(os.path.exists, source.split(", "))):
         return []
     written = min(map(os.path.getmtime, find_files(source.split(", "))))
-    age = format_age(datetime.fromtimestamp(written, timezone.utc), datetime.now(timezone.utc))
+    age = format_age(time.time() - written)
     return [f"{source} was written {age} ago. Later changes of the cluster appear as differences.", ""]
 
 

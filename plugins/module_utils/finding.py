@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Union
 
 ERROR, DRIFT, UNKNOWN, INFO, WARNING = "error", "drift", "unknown", "info", "warning"
 OK, NOT_COMPARED, DIFFERS, FAILED = "ok", "not compared", "differs", "failed"
@@ -16,6 +16,10 @@ BROKEN, NOTE = "broken", "note"
 VERDICTS = {ERROR: FAILED, BROKEN: BROKEN, DRIFT: DIFFERS, UNKNOWN: NOT_COMPARED}
 #: A finding names at most this many subjects.
 _MAX_SUBJECTS = 200
+#: Stands for the name of the module that is running, which shared code does not know.
+_RUNNING_MODULE = "*"
+#: The fix of most drift.
+REWRITE = "Restart the program that manages these rules, or run metal.nodenet.apply where the collection does"
 
 
 class Finding(NamedTuple):
@@ -60,6 +64,28 @@ class Code(NamedTuple):
         """Return a finding with this code."""
         return Finding(self.name, self.severity, "" if self.whole_node else module, tuple(subject[:_MAX_SUBJECTS]),
                        total or len(subject), evidence, self.fix)
+
+    def message(self, text: str) -> Finding:
+        """Return a warning or a cause of the module that is running. :func:`as_finding` adds the module's name."""
+        return self.finding(text, module=_RUNNING_MODULE)
+
+
+#: A warning or a cause. It is a plain text if it has no code of its own.
+Message = Union[str, Finding]
+PLAIN_WARNING = Code("warning", WARNING, "an object, an option or a foreign rule is probably a mistake",
+                     "Check the object, option or rule that the message names")
+
+
+def text_of(message: Message) -> str:
+    """Return the text of a warning or a cause."""
+    return message if isinstance(message, str) else message.evidence
+
+
+def as_finding(message: Message, module: str, default: Code = PLAIN_WARNING) -> Finding:
+    """Return a warning or a cause of a module as a finding. A plain text gets the code ``default``."""
+    if isinstance(message, str):
+        return default.finding(message, module=module)
+    return message._replace(module=module) if message.module == _RUNNING_MODULE else message
 
 
 def cause_key(found: Finding) -> Finding:

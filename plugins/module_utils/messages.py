@@ -31,23 +31,6 @@ class _ShortRepr(reprlib.Repr):
 _short_repr = _ShortRepr()
 
 
-class Notice(str):
-    """A warning or a cause with the code of its finding, so that nothing has to be decided from its text."""
-
-    code: str
-
-    def __new__(cls, code: str, text: str) -> Notice:
-        """Return the text with a code of ``audit/findings.py``."""
-        notice = super().__new__(cls, text)
-        notice.code = code
-        return notice
-
-
-def code_of(text: str, default: str = "warning") -> str:
-    """Return the code of a :class:`Notice`, and ``default`` for any other text."""
-    return text.code if isinstance(text, Notice) else default
-
-
 def short_repr(value: object) -> str:
     """Return the ``repr`` of a value, shortened."""
     return _shorten(_short_repr.repr(value))

@@ -84,7 +84,7 @@ def _audit(options):
     comparison = Comparison(KUBE_NAT_CHAINS, {**params, "cluster": options["cluster"]},
                             json.loads(Path(options["cluster"]).read_text())["items"])
     (result, diagnose), compared = comparison.audit(state), now()
-    assert (result["changed"], result.get("failed"), diagnose()) == (False, None, [])
+    assert (result.changed, result.error, diagnose()) == (False, "", [])
     return [*(value - first for moment in (compared, now()) for value, first in zip(moment, start)),
             int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024]
 

@@ -121,8 +121,8 @@ def test_a_sync_in_progress_is_no_drift_but_an_older_state_is(tmp_path):
     [comparison] = audit_request(saved.items, saves=str(saved.path)).comparisons().values()
     recent, older = (Window(saved.items, changes, start).compare(comparison, SavedState(str(saved.path)))
                      for start in (5, 15))
-    assert recent["diff"] == ()
-    assert older["differences"]["stale"]["names"] == [WEB]
+    assert recent.to_json()["diff"] == ()
+    assert older.differences.kinds["stale"].names == [WEB]
 
 
 def test_traces_and_the_diagnosis_follow_ipvs(tmp_path):

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.session import
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import with_one_file
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, DesiredState
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import ipset_restore_input, plan_sets
@@ -99,11 +100,12 @@ def run(name: str, params: dict[str, Any]) -> Output | Rejected:
 
 def _run(params: dict[str, Any], entry: ModuleDefinition, warnings: list[str]) -> Output:
     options = RunOptions.from_params(params, check_mode=True)
-    result = run_session(entry, params, options, warnings.append)
+    result = run_session(entry, params, RunContext(options, entry.tables))
+    warnings += map(text_of, result.warnings)
     for warning in warnings:
         check_text(warning)
     for family in params["families"] or FAMILIES:
-        for text in result["rendered"][family].values():
+        for text in result.rendered[family].values():
             parse_restore_input(text)
     context = RunContext(options, entry.tables)
     found = entry.detect(params, context, EarlierRuns(), None)

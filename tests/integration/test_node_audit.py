@@ -171,8 +171,8 @@ def compare(one, states, start, module=PROXY):
     asked = request(states[0], [module])
     state = CapturedState(ask(one, asked._replace(wanted=STATE))["state"])
     result = Window(states[0], changes, start).compare(asked.comparisons()[module], state)
-    assert not result.get("failed"), result["msg"]
-    return result.get("differences", {})
+    assert not result.error
+    return result.to_json().get("differences", {})
 
 
 @pytest.mark.slow

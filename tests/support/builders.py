@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import (
     endpoint_chain,
     port_hash,
@@ -104,7 +105,7 @@ class Rendered:
 
     def __init__(self, state: DesiredState, warnings: list[str]) -> None:
         self.state = state
-        self.warnings = warnings
+        self.warnings = list(map(text_of, warnings))
 
     def chain(self, table: str, name: str) -> list[str]:
         """Return the rules of a chain, which must exist."""

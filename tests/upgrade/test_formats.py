@@ -19,8 +19,8 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.action.follow_configuration import configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_STALE
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
@@ -74,7 +74,8 @@ def current_formats(folder):
         # Only a run without changes is certain to be cached.
         for _run in range(2):
             one.module(services=[service()], endpoint_slices=[], state_dir=str(folder / "state/other"))
-    audit = Audit({"node1": Verdict("1.36", (finding("stale", "kube_nat_chains", "stale", ["default/web"]),))})
+    stale = RULES_STALE.finding("stale", ["default/web"], module="kube_nat_chains")
+    audit = Audit({"node1": Verdict("1.36", (stale,))})
     (folder / ".nodenet/verify.json").write_text(json.dumps(audit_data(audit, {})))
     save_last_run(str(folder / ".nodenet"), "run-3", "node1")
     found = {one.name: set() for one in vars(formats).values() if isinstance(one, formats.Format)}

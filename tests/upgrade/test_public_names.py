@@ -16,9 +16,9 @@ import subprocess
 from pathlib import Path
 
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import _parser
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.codes import CODES
 from support.fleet import TOP
 
 LIST = Path(__file__).with_name("public_names.txt")

@@ -16,10 +16,11 @@ import hashlib
 import json
 import os
 import zipfile
+from collections.abc import Sequence
 from contextlib import suppress
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration, cluster_copy
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice, code_of
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
     current_generation,
     nft_identity,
@@ -27,8 +28,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fin
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import rules_digests
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import module_result
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import RunResult
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
@@ -57,7 +57,10 @@ class ResultCache:
         self._key = _digest([params, facts, _code_version()])
 
     def read(self, context: RunContext) -> RunResult | None:
-        """Return the result of a run with the same input and the same rules. A damaged file counts as none."""
+        """Return the result of a run with the same input and the same rules. A damaged file counts as none.
+
+        ``context`` receives the warnings of that run. The key includes the code, so no other release has written it.
+        """
         try:
             found = self._state_dir.read_json(*self._file) or {}
         except StateError:
@@ -69,15 +72,16 @@ class ResultCache:
         if "rules" in found and found["rules"] != rules_digests(
                 context.rules_to_remove() if "nftables" in found else context.rules()):
             return None
-        return RunResult({**module_result(PlanSummary(), (), (), 0, context.timer), "notes": found.get("notes", [])},
-                         [Notice(*one) for one in found.get("warnings", ())])
+        context.warnings += [warning if isinstance(warning, str) else Finding.from_json(warning)
+                             for warning in found.get("warnings", ())]
+        return RunResult(PlanSummary(notes=found.get("notes", [])), timings=context.timer.timings)
 
-    def write(self, done: RunResult) -> None:
+    def write(self, done: RunResult, warnings: Sequence[Message]) -> None:
         """Cache that the next run has nothing to change, if the state that this one has left can be recognised."""
-        if not done.plans or any(done.plans[1:]) or not self._state_dir.exists(CACHE):
+        if not done.summary or not done.plans or any(done.plans[1:]) or not self._state_dir.exists(CACHE):
             return
-        content = {"key": self._key, "notes": done.result["notes"],
-                   "warnings": [[code_of(text), text] for text in done.warnings]}
+        content = {"key": self._key, "notes": done.summary.notes,
+                   "warnings": [warning if isinstance(warning, str) else warning.to_json() for warning in warnings]}
         for plan in done.plans:
             identity = plan.identity()
             if identity is None:

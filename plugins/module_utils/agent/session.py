@@ -36,19 +36,20 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.detection import detect_options, result_of_run
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import is_interrupted
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import RunResult, run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 
-def run_session(module: ModuleDefinition, params: Params, options: RunOptions, warn: Callable[[str], None]) -> Params:
-    """Run a module and return its result. Raises ``StateError``, and what ``run`` raises."""
-    context = RunContext(options, module.tables)
+def run_session(module: ModuleDefinition, params: Params, context: RunContext) -> RunResult:
+    """Run a module. Raises ``StateError``, and what ``run`` raises."""
+    options = context.options
     if options.state in ("rendered", "gathered") or options.saves:
         found = detect_options(module, params, context, EarlierRuns())
         build = partial(module.build, found.params, found.objects, context)
-        return result_of_run(found, context, warn, lambda: run(context, build, warn).result)
+        return result_of_run(found, context, partial(run, context, build))
     state_dir = StateDir(options.state_dir)
     if options.guard is not None:
         guard.check_run_id(options.guard)
@@ -57,11 +58,10 @@ def run_session(module: ModuleDefinition, params: Params, options: RunOptions, w
             finish_confirmation(state_dir)
         earlier = read_earlier_runs(state_dir, module.name, options.guard is not None)
         found = detect_options(module, params, context, earlier)
-        return result_of_run(found, context, warn, partial(_run, module, found, state_dir, context, warn))
+        return result_of_run(found, context, partial(_run, module, found, state_dir, context))
 
 
-def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, context: RunContext,
-         warn: Callable[[str], None]) -> Params:
+def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, context: RunContext) -> RunResult:
     options = context.options
     configuration = Configuration.from_params(module.name, found.params, found.explicit)
 
@@ -80,29 +80,25 @@ def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, contex
         stored = not options.remember or last_applied.is_stored(state_dir, configuration, options.guard is not None)
         if stored and not is_interrupted():
             cached = cache.read(context)
-    for warning in cached.warnings if cached else ():
-        warn(warning)
     if found.table and not cached:
         context.read_ahead(found.table)
-    done = cached or run(context, partial(module.build, found.params, found.objects, context), warn, before_write)
-    if cache and not (options.check_mode and done.result["changed"]):
-        cache.write(done)
+    done = cached or run(context, partial(module.build, found.params, found.objects, context), before_write)
+    if cache and not (options.check_mode and done.changed):
+        cache.write(done, context.warnings)
     if not options.check_mode:
         record_run(module.name, found)
     elif module.review and found.params["review"]:
-        done.result["review"] = module.review(found, context, done.plans)
+        done = done._replace(review=module.review(found, context, done.plans))
     if options.check_mode and options.state == "present":
         # Runs that store no configuration may have changed the rules since the last one was stored.
         replaced = (last_configuration(state_dir, module.name, options.guard is not None) if options.remember
                     else Configuration(module.name, None))
         changes = option_changes(replaced, configuration._replace(markers=find_markers(done)),
                                  module.observed_changes(found.params, context.node, done.plans))
-        if changes:
-            done.result["option_changes"] = changes
+        done = done._replace(option_changes=changes or None)
     if not options.remember:
-        return done.result
-    remembered = _store(state_dir, configuration, options, done, before_write)
-    return {**done.result, "remembered": remembered, "changed": done.result["changed"] or remembered}
+        return done
+    return done._replace(remembered=_store(state_dir, configuration, options, done, before_write))
 
 
 def _check_guard_covers_nftables(state_dir: StateDir) -> None:
@@ -134,7 +130,7 @@ def _store(state_dir: StateDir, configuration: Configuration, options: RunOption
             last_applied.store(state_dir, configuration, options.guard is not None, cluster_file)
         return True
     except NetfilterError as error:
-        if options.check_mode or not done.result["changed"]:
+        if options.check_mode or not done.changed:
             raise
         raise ReconcileError("the rules were changed and stay, but the node could not store its last-applied "
                              f"configuration: {error}", {"changed": True, "rolled_back": False}) from None

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -20,7 +20,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
+    INFO,
+    UNKNOWN,
+    WARNING,
+    Code,
+    Finding,
+    Message,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
@@ -32,7 +39,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS, describe
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -44,12 +50,24 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition
     ModuleDefinition,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.detection import detect_options, result_of_run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
 
 #: Returns the desired rules for the detected options.
 Build = Callable[[Detection, RunContext], Dataplane]
 #: The same in IPVS mode: returns the cluster, and the ``recent`` states of ``compare_ipvs``.
 ReadIpvs = Callable[[Detection, "list[str]"], "tuple[Cluster, Sequence[Sequence[Sequence[Any]]]]"]
+OTHER_PROXY = Code("other-proxy", UNKNOWN,
+                   "the node has Cilium or another proxy, and neither kube-proxy nor its service rules",
+                   "Check services with the tools of that proxy")
+CALICO_NOT_PLANNED = Code(
+    "calico-not-planned", INFO,
+    "Calico's rules differ, but plan and apply leave them out by default",
+    "Set node_calico_nat",
+    whole_node=True)
+CALICO_NOT_FOUND = Code("calico-not-found", WARNING,
+                        "the cluster has Calico, but the node has no kube-proxy, no Felix and no rules of Calico",
+                        "Start Felix, or set node_calico_nat", whole_node=True)
 
 
 class Comparison(NamedTuple):
@@ -62,18 +80,19 @@ class Comparison(NamedTuple):
     #: The user has not asked for this module. It is compared because the cluster has Calico.
     by_default: bool = False
 
-    def compare(self, node: NodeState, build: Build | None = None, ipvs: ReadIpvs | None = None) -> dict[str, Any]:
-        """Return the module's result in check mode with all names, and its ``warnings``. An error is a result, too."""
-        warnings: list[str] = []
+    def compare(self, node: NodeState, build: Build | None = None, ipvs: ReadIpvs | None = None) -> RunResult:
+        """Return the module's result in check mode. An error is a result, too."""
+        context = None
         try:
-            result = self._compare(node, build or self._build, ipvs or _read_ipvs, warnings)
+            context = self._context(node)
+            result = self._compare(context, build or self._build, ipvs or _read_ipvs)
         except MissingKindError as error:
-            result = {"changed": False, "not_compared": error.lack}
+            result = RunResult(not_compared=error.lack)
         except (NetfilterError, ValueError) as error:
-            result = {"changed": False, "failed": True, "msg": str(error)}
-        return {**result, "warnings": warnings}
+            result = RunResult(error=str(error))
+        return result._replace(warnings=context.warnings if context else (), plans=())
 
-    def audit(self, node: NodeState) -> tuple[dict[str, Any], Callable[[], list[Finding]]]:
+    def audit(self, node: NodeState) -> tuple[RunResult, Callable[[], list[Finding]]]:
         """Return the result of :meth:`compare`, and a function that diagnoses the node with the objects it has read."""
         read: list[tuple[Detection, Cluster]] = []
 
@@ -93,10 +112,10 @@ class Comparison(NamedTuple):
     def _has_services(self) -> bool:
         return self.module is KUBE_NAT_CHAINS and self.params["state"] == "present"
 
-    def diagnose(self, node: NodeState, result: Mapping[str, Any], changing: Collection[str] = (),
+    def diagnose(self, node: NodeState, result: RunResult, changing: Collection[str] = (),
                  read: tuple[Detection, Cluster] | None = None) -> list[Finding]:
         """Return whether services work on the node, if ``result`` is one of a comparison with kube-proxy's rules."""
-        if not self._has_services or result.get("failed") or result.get("not_compared"):
+        if not self._has_services or result.error or result.not_compared:
             return []
         context = self._context(node)
         try:
@@ -114,7 +133,8 @@ class Comparison(NamedTuple):
         return EarlierRuns(inherited, frozenset(explicit))
 
     def _detect(self, context: RunContext) -> Detection:
-        params, earlier, reason = self.params, self._earlier_runs(context.node), ""
+        params, earlier = self.params, self._earlier_runs(context.node)
+        reason: Message = ""
         if self.module is KUBE_NAT_CHAINS:
             params = {**params, "node_name": params["node_name"] or context.node.hostname()}
             reason = "" if earlier.params or params["takeover"] else _replaced_proxy(context)
@@ -126,28 +146,30 @@ class Comparison(NamedTuple):
     def _build(self, found: Detection, context: RunContext) -> Dataplane:
         return self.module.build(found.params, found.objects, context)
 
-    def _compare(self, node: NodeState, build: Build, ipvs: ReadIpvs, warnings: list[str]) -> dict[str, Any]:
-        context = self._context(node)
+    def _compare(self, context: RunContext, build: Build, ipvs: ReadIpvs) -> RunResult:
+        node, warnings = context.node, context.warnings
         if self.module is not KUBE_NAT_CHAINS:
             warnings += old_felix_chains(context)
         if self.by_default and not self._earlier_runs(node).params and not _expects_calico(context):
-            warnings.append(Notice("calico-not-found", "the cluster has Calico, but this node has neither Felix nor "
-                                   "its rules, so they are not compared. Set node_calico_nat: true to manage them, or "
-                                   "false to leave them out"))
-            return {"changed": False}
+            warnings.append(CALICO_NOT_FOUND.message(
+                "the cluster has Calico, but this node has neither Felix nor its rules, so they are not compared. Set "
+                "node_calico_nat: true to manage them, or false to leave them out"))
+            return RunResult()
         found = with_checked_kinds(self.module.name, self._detect(context), context)
 
-        def carry_out() -> dict[str, Any]:
+        def carry_out() -> RunResult:
             if found.params.get("mode") != IPVS:
-                return run(context, partial(build, found, context), warnings.append).result
+                return run(context, partial(build, found, context))
             from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs import compare_ipvs
-            cluster, recent = ipvs(found, warnings)
-            return compare_ipvs(found.params, cluster, context, warnings, recent)
+            input_warnings: list[str] = []
+            cluster, recent = ipvs(found, input_warnings)
+            warnings.extend(input_warnings)
+            return compare_ipvs(found.params, cluster, context, recent)
 
-        result = result_of_run(found, context, warnings.append, carry_out)
-        if self.by_default and result["changed"]:
-            warnings.append(Notice("calico-not-planned", "plan and apply leave Calico's rules out unless you set "
-                                                         "node_calico_nat: true"))
+        result = result_of_run(found, context, carry_out)
+        if self.by_default and result.changed:
+            warnings.append(CALICO_NOT_PLANNED.message(
+                "plan and apply leave Calico's rules out unless you set node_calico_nat: true"))
         return result
 
 
@@ -167,11 +189,11 @@ def _expects_calico(context: RunContext) -> bool:
                 or any(one.dump.has_chain(FELIX_CHAINS) for one in context.rules_to_remove()))
 
 
-def _replaced_proxy(context: RunContext) -> str:
+def _replaced_proxy(context: RunContext) -> Message:
     """Return a reason not to compare if the node has another proxy, and neither kube-proxy nor its rules."""
     node = context.node
     others = other_proxies(node)
     if not others or node.programs(PROXY_PROGRAMS) or TABLE in node.table_names() or any(
             "\n-A KUBE-SVC-" in one.dump.text or IPVS_SIGN in one.dump.text for one in context.rules_to_remove()):
         return ""
-    return Notice("other-proxy", f"{describe(others)}, and there are no service rules of kube-proxy to compare")
+    return OTHER_PROXY.message(f"{describe(others)}, and there are no service rules of kube-proxy to compare")

@@ -6,94 +6,115 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Iterator, Mapping
-from datetime import datetime, timezone
-from typing import Any
+from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES, finding
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import code_of
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
+    DRIFT,
+    ERROR,
+    INFO,
+    REWRITE,
+    UNKNOWN,
+    Code,
+    Finding,
+    as_finding,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import (
     CHANGED,
     LEFT_OVER,
     MISSING,
     STALE,
-    shortened,
+    Differences,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import subject_of, unfinished_of
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import OTHER_PROGRAM
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import (
+    TrafficEffects,
+    subject_of,
+    unfinished_of,
+)
 
-_KINDS = {MISSING: "missing", CHANGED: "changed", LEFT_OVER: "left over"}
+RUN_FAILED = Code("error", ERROR, "an option or object is invalid, or the node cannot be read",
+                  "Remove the cause that the message names, and run the audit again")
+RULES_STALE = Code("stale", DRIFT, "the rules are complete, but for an older state of the cluster",
+                   "Check that kube-proxy or the service nodenet-follow runs and reaches the API server")
+RULES_MISSING = Code("missing", DRIFT, "rules of these services or chains were deleted", REWRITE)
+RULES_CHANGED = Code("changed", DRIFT, "the rules of these services or chains are not the desired ones", REWRITE)
+RULES_LEFT_OVER = Code("left-over", DRIFT, "these services or chains have rules that should not exist", REWRITE)
+NOT_DELIVERED = Code("not-delivered", DRIFT, "because of the differences, connections to these services fail", REWRITE)
+NOT_MASQUERADED = Code("not-masqueraded", DRIFT, "because of the differences, connections keep their source address",
+                       REWRITE)
+NOTHING_COMPARED = Code(
+    "not-compared", UNKNOWN,
+    "kube-proxy before 1.29 runs in IPVS mode, Felix in nftables mode, or saved files are incomplete",
+    "Do what the message says, or leave the node out with nodenet_hosts")
+NO_TRAFFIC_EFFECT = Code("no-traffic-effect", INFO,
+                         "the differences change no connection, such as a rule that only counts",
+                         "Repair the rules when it is convenient")
+TRAFFIC_UNKNOWN = Code("traffic-unknown", INFO,
+                       "the rules differ, and [not all connections were compared](runbook.md#plan-and-review)",
+                       "Repair the rules as if connections failed, or check single ones with explain")
+NOT_JUDGED = Code("not-judged", INFO, "these services changed between two lists of the cluster",
+                  "Allow the verb watch for the resources that the audit lists")
+#: Code and text of each kind of differences.
+_KINDS = {MISSING: (RULES_MISSING, "missing"), CHANGED: (RULES_CHANGED, "changed"),
+          LEFT_OVER: (RULES_LEFT_OVER, "left over")}
 #: A repair would have these effects, so they are missing now.
-_EFFECTS = ("delivered", "masqueraded")
+_EFFECTS = {"delivered": NOT_DELIVERED, "masqueraded": NOT_MASQUERADED}
 _UNITS = (("day", 86400), ("hour", 3600), ("minute", 60), ("second", 1))
 
 
-def with_findings(module: str, result: Mapping[str, Any], warnings: Iterable[str]) -> dict[str, Any]:
-    """Return a result of check mode as modules do: with ``findings``, and with a limited number of names."""
-    now = datetime.fromtimestamp(result.get("collected") or time.time(), timezone.utc)
-    findings = findings_of(module, result, warnings, now)
-    public = {**result, "findings": [one.to_json() for one in findings]}
-    if "differences" in result:
-        public["differences"] = shortened(result["differences"])
-    if "not_compared" in result:
-        public["not_compared"] = str(result["not_compared"])
-    return public
+def findings_of(module: str, result: RunResult, now: float | None = None) -> Iterator[Finding]:
+    """Yield the findings in a result, causes first. Ages count up to ``now``, by default the time of the read."""
+    if result.error:
+        yield RUN_FAILED.finding(result.error, module=module)
+    elif result.changed:
+        differences, traffic = result.differences or Differences(), result.traffic
+        yield from list(_drift(module, differences, now or result.collected or time.time())) or [
+            RULES_CHANGED.finding("the node does not have the desired state", module=module)]
+        if traffic:
+            yield from _traffic(module, traffic)
+            # A cause such as another mark or stale flows can have effects that new connections do not show.
+            if traffic.get("complete") and not traffic["count"] and not differences.cause:
+                yield NO_TRAFFIC_EFFECT.finding("no effect on traffic", module=module)
+    if result.not_compared:
+        yield as_finding(result.not_compared, module, NOTHING_COMPARED)
+    if result.not_judged:
+        yield NOT_JUDGED.finding("not judged (changed between two lists of the cluster)", result.not_judged,
+                                 module=module)
+    for finding in (as_finding(warning, module) for warning in dict.fromkeys(result.warnings)):
+        if finding.severity == ERROR:
+            # Reports show no separate fix for errors.
+            yield finding._replace(evidence=f"{finding.evidence}. {finding.fix}")
+        elif finding.code != OTHER_PROGRAM:
+            yield finding
 
 
-def findings_of(module: str, result: Mapping[str, Any], warnings: Iterable[str], now: datetime) -> Iterator[Finding]:
-    """Yield the findings in a result, causes first."""
-    if result.get("failed"):
-        yield finding("error", module, result["msg"])
-    elif result.get("changed"):
-        differences = result.get("differences") or {}
-        yield from list(_drift(module, differences, now)) or [
-            finding("changed", module, "the node does not have the desired state")]
-        traffic = result.get("traffic")
-        yield from _traffic(module, traffic) if traffic else ()
-        # A cause such as another mark or stale flows can have effects that new connections do not show.
-        if traffic and traffic.get("complete") and not traffic["count"] and "cause" not in differences:
-            yield finding("no-traffic-effect", module, "no effect on traffic")
-    if result.get("not_compared"):
-        yield finding(code_of(result["not_compared"], "not-compared"), module, result["not_compared"])
-    if result.get("not_judged"):
-        yield finding("not-judged", module, "not judged (changed between two lists of the cluster)",
-                      result["not_judged"])
-    for text in dict.fromkeys(warnings):
-        code = code_of(text)
-        # An audit expects the program whose rules it checks.
-        if code != "other-program":
-            yield finding(code, module, f"{text}. {CODES[code][1]}" if code == "unknown-node" else text)
+def _drift(module: str, differences: Differences, now: float) -> Iterator[Finding]:
+    if differences.cause:
+        yield as_finding(differences.cause, module, RULES_CHANGED)
+    if STALE in differences.kinds:
+        reason = differences.proxy
+        if differences.last_sync is not None:
+            reason = f"kube-proxy last updated its rules {format_age(now - differences.last_sync)} ago"
+        yield RULES_STALE.finding(f"stale ({reason})" if reason else "stale", *differences.kinds[STALE], module)
+    for kind, (code, text) in _KINDS.items():
+        if kind in differences.kinds:
+            yield code.finding(text, *differences.kinds[kind], module)
 
 
-def _drift(module: str, found: Mapping[str, Any], now: datetime) -> Iterator[Finding]:
-    if "cause" in found:
-        yield finding(code_of(found["cause"], "changed"), module, found["cause"])
-    if STALE in found:
-        reason = found.get("proxy", "")
-        if "last_sync" in found:
-            synced = datetime.strptime(found["last_sync"], "%Y-%m-%dT%H:%M:%S%z")
-            reason = f"kube-proxy last updated its rules {format_age(synced, now)} ago"
-        yield finding("stale", module, f"stale ({reason})" if reason else "stale", found[STALE]["names"],
-                      found[STALE]["count"])
-    for kind, label in _KINDS.items():
-        if kind in found:
-            yield finding(label.replace(" ", "-"), module, label, found[kind]["names"], found[kind]["count"])
-
-
-def _traffic(module: str, traffic: Mapping[str, Any]) -> Iterator[Finding]:
-    for effect in _EFFECTS:
+def _traffic(module: str, traffic: TrafficEffects) -> Iterator[Finding]:
+    for effect, code in _EFFECTS.items():
         count = traffic["effects"].get(effect, 0)
-        names = [subject_of(one) for one in traffic["changes"] if effect in one["effects"]]
+        names = [subject_of(change) for change in traffic["changes"] if effect in change["effects"]]
         if count:
-            yield finding(f"not-{effect}", module, f"traffic not {effect}{', among others' * (count > len(names))}",
-                          list(dict.fromkeys(names)))
+            others = ", among others" if count > len(names) else ""
+            yield code.finding(f"traffic not {effect}{others}", list(dict.fromkeys(names)), module=module)
     if unfinished_of(traffic):
-        yield finding("traffic-unknown", module, unfinished_of(traffic))
+        yield TRAFFIC_UNKNOWN.finding(unfinished_of(traffic), module=module)
 
 
-def format_age(since: datetime, now: datetime) -> str:
-    """Return the time between two times in its largest unit, such as ``3 hours``."""
-    seconds = max(1, int((now - since.astimezone(timezone.utc)).total_seconds()))
-    unit, length = next(one for one in _UNITS if seconds >= one[1])
-    count = seconds // length
+def format_age(seconds: float) -> str:
+    """Return a duration in its largest unit, such as ``3 hours``."""
+    seconds = max(1, seconds)
+    unit, count = next((unit, int(seconds // length)) for unit, length in _UNITS if seconds >= length)
     return f"{count} {unit}{'s' if count > 1 else ''}"

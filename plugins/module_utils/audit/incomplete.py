@@ -14,6 +14,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_MISSING
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, missing_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose, sysctl_findings
@@ -37,20 +38,21 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 
 
-def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[dict[str, Any], list[Finding]] | None:
+def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Finding]] | None:
     """Return a result and further findings; None if nothing is missing. An error is a result, too."""
     try:
         return _audit(comparison, node)
     except (NetfilterError, ValueError) as error:
-        return {"changed": False, "failed": True, "msg": str(error), "warnings": []}, []
+        return RunResult(error=str(error)), []
 
 
-def _audit(comparison: Comparison, node: NodeState) -> tuple[dict[str, Any], list[Finding]] | None:
+def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Finding]] | None:
     if comparison.module is not KUBE_NAT_CHAINS:
         reason = _lacking_rules(node, comparison.module.tables)
-        return ({"changed": False, "not_compared": reason, "warnings": []}, []) if reason else None
+        return (RunResult(not_compared=reason), []) if reason else None
     objects, params = comparison.objects, comparison.params
     kinds = [] if objects is None or params["allow_empty"] else missing_kinds(objects, ("Service", "EndpointSlice"))
     is_nftables = TABLE in node.table_names()
@@ -73,7 +75,7 @@ def _audit(comparison: Comparison, node: NodeState) -> tuple[dict[str, Any], lis
         if all(found[0].name for found in ports.values()):
             findings += _diagnose(comparison, node, is_nftables, ports, cluster)
             reasons.append(f"Only the {sum(map(len, ports.values()))} service ports in the node's rules were checked")
-    return {"changed": False, "not_compared": ". ".join(reasons), "warnings": list(node.warnings)}, findings
+    return RunResult(not_compared=". ".join(reasons), warnings=list(node.warnings)), findings
 
 
 def _lacking_rules(node: NodeState, tables: Sequence[str]) -> str:
@@ -108,7 +110,7 @@ def _missing_services(cluster: Cluster, ports: Mapping[str, Sequence[ProgrammedP
     names = sorted({one.name for family in ports for one in cluster.ports[family]
                     if (one.cluster_ip, one.key.protocol, one.port) not in served})
     if names:
-        yield finding("missing", KUBE_NAT_CHAINS.name, "missing", names)
+        yield RULES_MISSING.finding("missing", names, module=KUBE_NAT_CHAINS.name)
 
 
 def _diagnose(comparison: Comparison, node: NodeState, is_nftables: bool,

@@ -16,7 +16,9 @@ from functools import partial
 from itertools import groupby
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import FLUSHED, explain_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.chains import ipvs_chains
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.desired import ipvs_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import (
@@ -27,11 +29,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.name
     STRICT_ARP_SYSCTLS,
     ipvs_set,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, options_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, read_cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice, printable
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import (
     ACTIVE,
@@ -55,7 +57,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state imp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import summarize_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import module_result
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 
 _ADDRESS = f"address of {IPVS_INTERFACE}:"
 _member = re.compile(r"([^,]+),(\w+):(\d+)").match
@@ -69,14 +71,14 @@ class _Difference(NamedTuple):
     added: str
 
 
-def compare_ipvs(params: dict[str, Any], cluster: Cluster, context: RunContext, warnings: list[str],
-                 recent: Iterable[Sequence[Sequence[Any]]] = ()) -> dict[str, Any]:
-    """Return a result like that of check mode. Raises ``NetfilterError`` and ``ValueError``.
+def compare_ipvs(params: dict[str, Any], cluster: Cluster, context: RunContext,
+                 recent: Iterable[Sequence[Sequence[Any]]] = ()) -> RunResult:
+    """Return what differs. Raises ``NetfilterError`` and ``ValueError``.
 
     ``recent``: for each service that has changed and that ``cluster`` lacks, the objects of all its states. kube-proxy
     changes servers and sets one by one, so a line may or may not exist unless all states agree.
     """
-    node = context.node
+    node, warnings = context.node, context.warnings
     # Of two EndpointSlices that contradict each other, kube-proxy can use either.
     targets = {one for server in (node.virtual_servers() or {}).values()
                for one, text in server.real_servers.items() if text == ACTIVE}
@@ -95,11 +97,11 @@ def compare_ipvs(params: dict[str, Any], cluster: Cluster, context: RunContext, 
         if required or family == IPV4 or "KUBE-IPVS-FILTER" in tables.get("filter", Table({}, {})).chains:
             found += _line_differences(node, family, tables, required, allowed, params["exclude_cidrs"], warnings)
             found += _rule_differences(options, family, tables, required, allowed)
-    warnings += [*cluster.warnings, *context.warnings]
+    warnings += cluster.warnings
     return _result(sorted(set(found)), params, context)
 
 
-def _desired_lines(options: ProxyOptions, family: str, scheduler: str, warnings: list[str],
+def _desired_lines(options: ProxyOptions, family: str, scheduler: str, warnings: list[Message],
                    cluster: Cluster) -> dict[str, str]:
     """Return the service port of each line."""
     services, lines = service_ports(cluster, options, family), {}
@@ -114,7 +116,8 @@ def _desired_lines(options: ProxyOptions, family: str, scheduler: str, warnings:
 
 
 def _line_differences(node: NodeState, family: str, tables: Tables, required: Mapping[str, str],
-                      allowed: Mapping[str, str], excluded: Sequence[str], warnings: list[str]) -> list[_Difference]:
+                      allowed: Mapping[str, str], excluded: Sequence[str],
+                      warnings: list[Message]) -> list[_Difference]:
     types = {ipvs_set(name, family): kind for name, (kind, _comment) in IPVS_SETS.items()}
     desired = {**required, **{f"create {name} {kind}": name for name, kind in types.items()}}
     current = {*_server_lines(node.virtual_servers() or {}, family, required, excluded),
@@ -124,8 +127,8 @@ def _line_differences(node: NodeState, family: str, tables: Tables, required: Ma
     unknown: tuple[str, ...] = ()
     if not node.link_addresses():
         unknown += (_ADDRESS,)
-        warnings.append(Notice("not-diagnosed", f"the addresses of {IPVS_INTERFACE} are not compared without the "
-                                                "output of ip addr in NODE.ip-addr"))
+        warnings.append(finding("not-diagnosed", KUBE_NAT_CHAINS.name, f"the addresses of {IPVS_INTERFACE} are not "
+                                "compared without the output of ip addr in NODE.ip-addr"))
     try:
         for name, one in node.all_sets().items():
             current.update([f"create {name} {one.type}", *(f"add {name} {member}" for member in one.members)]
@@ -203,17 +206,18 @@ def _sysctl_differences(node: NodeState, strict_arp: bool) -> Iterator[_Differen
             yield _Difference(name, f"{name} = {node.sysctl(path)}", f"{name} = {value}")
 
 
-def _result(found: Sequence[_Difference], params: Mapping[str, Any], context: RunContext) -> dict[str, Any]:
+def _result(found: Sequence[_Difference], params: Mapping[str, Any], context: RunContext) -> RunResult:
     if not found:
-        return module_result(PlanSummary(), (), (), 0, context.timer)
+        return RunResult(PlanSummary(), timings=context.timer.timings)
     sides = {"removed": {one.removed for one in found} - {""}, "added": {one.added for one in found} - {""}}
     counts = {**PlanSummary().counts, "rules": {"changed": 0, **{side: len(lines) for side, lines in sides.items()}}}
     summary = PlanSummary(True, (), counts, hashlib.sha256(ascii(found).encode()).hexdigest())
     endpoints = [line for lines in sides.values() for line in lines if "-LOOP-BACK " not in line or line[0] != "a"]
-    cause = "" if context.node.virtual_servers() else Notice("flushed", "there are no virtual servers on this node")
-    return {**module_result(summary, [_diff(found, context.options.diff_limit)], (), 0, context.timer),
-            "differences": explain_kinds(params, context.node, summarize_kinds(found), cause,
-                                         [bool(endpoints), *(line.endswith(ACTIVE) for line in endpoints)])}
+    cause = None if context.node.virtual_servers() else FLUSHED.message("there are no virtual servers on this node")
+    differences = explain_kinds(params, context.node, summarize_kinds(found), cause,
+                                [bool(endpoints), *(line.endswith(ACTIVE) for line in endpoints)])
+    return RunResult(summary, [_diff(found, context.options.diff_limit)], timings=context.timer.timings,
+                     differences=differences)
 
 
 def _diff(found: Sequence[_Difference], limit: int) -> dict[str, str]:

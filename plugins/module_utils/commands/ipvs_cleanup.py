@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
@@ -22,12 +22,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipt
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipvs import delete_virtual_servers
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.detection import Warn
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions, common_arguments
 
 
-def clean_up_ipvs(check_mode: bool, warn: Warn) -> dict[str, Any]:
+def clean_up_ipvs(check_mode: bool, warn: Callable[[str], None]) -> dict[str, Any]:
     """Return the module's result. Raises ``NetfilterError``."""
     defaults = {name: one.get("default") for name, one in common_arguments().items()}
     context = RunContext(RunOptions.from_params(defaults, check_mode=False), ())

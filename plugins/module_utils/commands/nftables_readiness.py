@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import MissingKindError
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_switch import check_ipvs_node
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.nftables_mode import nftables_mode
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
@@ -62,9 +63,8 @@ def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any
     # The report describes the node as it is, whoever has chosen its options.
     earlier = EarlierRuns(last_configuration(StateDir(options.state_dir), KUBE_NAT_CHAINS.name).params or {})
     found = detect_ipvs(params, context, earlier, None) or KUBE_NAT_CHAINS.detect(params, context, earlier, None)
-    warnings += found.warnings
+    warnings += map(text_of, found.warnings)
     results = list(_check(found, context, warnings))
-    warnings[:] = map(str, warnings)
     findings = merge(one for one in results if isinstance(one, Finding))
     not_checked = [one for one in results if isinstance(one, NotChecked)]
     return {"changed": False, "ready": not results, "mode": found.params["mode"],
@@ -74,7 +74,7 @@ def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any
 
 def _check(found: Detection, context: RunContext, warnings: list[str]) -> Iterator[Result]:
     if found.not_compared:
-        yield NotChecked("mode", found.not_compared)
+        yield NotChecked("mode", text_of(found.not_compared))
         return
     yield from crashing_sets(context.node)
     if found.params["mode"] == NFTABLES:

@@ -8,22 +8,23 @@ from __future__ import annotations
 import base64
 import json
 import zlib
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.earlier_runs import read_earlier_runs
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison, earlier_runs_fact
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import with_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import LOCAL_SOURCES
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Finding, text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import PROXY_ANSWERS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import code_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import RULE_IN_FRONT
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 
 #: What the controller wants back: results; results, and the node state if something differs; only the node state.
@@ -75,7 +76,7 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         result, diagnose = one.audit(node)
         diagnosis = diagnose()
         results[name] = public_result(name, result, diagnosis)
-        suspect = suspect or result["changed"] or concerns_services(diagnosis)
+        suspect = suspect or result.changed or concerns_services(diagnosis)
     if request.wanted == BOTH or (request.wanted == STATE_ON_DRIFT and suspect):
         return {"modules": results, "suspect": suspect, "state": _capture(kernel)}
     return {"modules": results, "suspect": suspect}
@@ -86,13 +87,12 @@ def concerns_services(diagnosis: Iterable[Finding]) -> bool:
     return any(one.subject and one.severity != NOTE for one in diagnosis)
 
 
-def public_result(module: str, result: Mapping[str, Any], diagnosis: Sequence[Finding] = ()) -> dict[str, Any]:
+def public_result(module: str, result: RunResult, diagnosis: Sequence[Finding] = ()) -> dict[str, Any]:
     """Convert a result of ``Comparison.compare`` to one with findings that JSON can hold."""
     is_evaluated = module == KUBE_NAT_CHAINS.name and all(one.code != "not-diagnosed" for one in diagnosis)
-    public = with_findings(module, result, (one for one in result["warnings"]
-                                            if not is_evaluated or code_of(one) != "rule-in-front"))
-    return {**public, "findings": [*public["findings"], *(one.to_json() for one in dict.fromkeys(diagnosis))],
-            "warnings": list(map(str, result["warnings"]))}
+    findings = [finding for finding in findings_of(module, result)
+                if not is_evaluated or finding.code != RULE_IN_FRONT.name]
+    return {**result.to_json([*findings, *dict.fromkeys(diagnosis)]), "warnings": list(map(text_of, result.warnings))}
 
 
 def pack(value: Any) -> str:

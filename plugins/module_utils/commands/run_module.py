@@ -15,10 +15,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agen
     OutdatedAgentError,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.session import run_session
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import with_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import with_one_file
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
@@ -33,18 +35,17 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition) -> None:
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     warnings: list[str] = []
-    texts: list[str] = []
 
     def action() -> dict[str, Any]:
-        options = RunOptions.from_params(module.params, module.check_mode)
+        options, params = RunOptions.from_params(module.params, module.check_mode), with_one_file(module.params)
+        context = RunContext(options, definition.tables)
         try:
-            result = run_session(definition, with_one_file(module.params), options, warnings.append)
+            result = run_session(definition, params, context)
         finally:
-            # Ansible returns only plain strings.
-            texts.extend(printable(str(one)) for one in warnings)
-        return with_findings(definition.name, result, warnings) if options.check_mode and "plan" in result else result
+            warnings.extend(printable(text_of(warning)) for warning in context.warnings)
+        return result.to_json(findings_of(definition.name, result) if options.check_mode and result.summary else None)
 
-    exit_with(module, action, **{WARNINGS: texts})
+    exit_with(module, action, **{WARNINGS: warnings})
 
 
 def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **more: Any) -> None:

@@ -10,10 +10,7 @@ from collections.abc import Sequence
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     BROKEN,
     DRIFT,
-    ERROR,
-    INFO,
     NOTE,
-    UNKNOWN,
     WARNING,
     Code,
     Finding,
@@ -21,38 +18,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import REVERSE_PATH
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.causes import FIXES, ROUTING_RULE_FIX
 
-_REWRITE = "Restart the program that manages these rules, or run metal.nodenet.apply where the collection does"
 _DELETE_FLOWS = "Delete the flows: conntrack -D -p udp --orig-dst ADDRESS"
 #: Severity and fix by code. Codes are public: never rename or remove one. docs/findings.md explains each.
 CODES = {
-    "error": (ERROR, "Remove the cause that the message names, and run the audit again"),
-    "unreachable": (ERROR, "Check the address of the node, SSH and the user"),
-    "no-result": (ERROR, "Audit this node. If it belongs to a slice, check why that job has no result"),
-    "unknown-node": (ERROR, "Set node_name to the name of this node in the cluster"),
-    "flushed": (DRIFT, _REWRITE),
-    "other-mode": (DRIFT, "Set kube_nat_mode to the mode of the node, or run metal.nodenet.apply to switch"),
-    "other-version": (DRIFT, "Remove kube_nat_layout, so that the version is detected"),
-    "other-option": (DRIFT, "Correct kube-proxy's option or the variable. Beside kube-proxy, none is needed"),
-    "other-node-name": (DRIFT, "Start kube-proxy with the name of the Node object as --hostname-override"),
-    "stale": (DRIFT, "Check that kube-proxy or the service nodenet-follow runs and reaches the API server"),
-    "stale-flows": (DRIFT, "Run metal.nodenet.apply, which deletes the flows"),
-    "missing": (DRIFT, _REWRITE),
-    "changed": (DRIFT, _REWRITE),
-    "left-over": (DRIFT, _REWRITE),
     "old-rules": (DRIFT, "Delete the old rules, or reboot the node"),
-    "not-delivered": (DRIFT, _REWRITE),
-    "not-masqueraded": (DRIFT, _REWRITE),
-    "not-compared": (UNKNOWN, "Do what the message says, or leave the node out with nodenet_hosts"),
-    "other-proxy": (UNKNOWN, "Check services with the tools of that proxy"),
-    "no-traffic-effect": (INFO, "Repair the rules when it is convenient"),
-    "traffic-unknown": (INFO, "Repair the rules as if connections failed, or check single ones with explain"),
-    "not-judged": (INFO, "Allow the verb watch for the resources that the audit lists"),
-    "calico-not-planned": (INFO, "Set node_calico_nat"),
-    "calico-not-found": (WARNING, "Start Felix, or set node_calico_nat"),
-    "changes-unknown": (WARNING, "Check the connection to the API server, and run the audit again"),
-    "proxy-silent": (WARNING, "Check whether kube-proxy hangs"),
-    "rule-in-front": (WARNING, "Move the rule below the jumps, unless it is meant for services"),
-    "warning": (WARNING, "Check the object, option or rule that the message names"),
     **{code: (BROKEN, fix) for code, fix in FIXES.items()},
     "diverted": (BROKEN, "Delete or restrict the rule. A host port can be left over from a deleted pod"),
     "unmasqueraded": (BROKEN, "Let packets with kube-proxy's mark reach its rule that masquerades them"),
@@ -76,11 +45,10 @@ CODES = {
     "default-route": (NOTE, "Check that the gateway has routes to the pods"),
     "uncertain": (NOTE, "Use metal.nodenet.explain with a real connection"),
     "suspicious-input": (NOTE, "Check the source of the cluster before you plan or apply"),
-    "not-recorded": (NOTE, "If healthy nodes differ, report it with the archive of metal.nodenet.collect"),
     "not-diagnosed": (NOTE, "Provide what the message names, or test the services with connections"),
 }
 #: Several modules report these in the same words.
-_ALL_MODULES = ("calico-not-planned", "calico-not-found", "changes-unknown", "old-backend")
+_ALL_MODULES = ("old-backend",)
 
 
 def finding(code: str, module: str, evidence: str, subject: Sequence[str] = (), total: int = 0) -> Finding:

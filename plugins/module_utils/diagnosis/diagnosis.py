@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent imp
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.routes import route_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView, pool_networks
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, merge_subjects
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import PLAIN_WARNING, Finding, merge_subjects
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.old_state import (
     find_old_ipvs,
     may_have_ipvs,
@@ -68,7 +68,7 @@ def sysctl_findings(node: NodeState) -> Iterator[Finding]:
         name: node.sysctl(name) for name in ("net.netfilter.nf_conntrack_count", "net.netfilter.nf_conntrack_max")})
     if not node.has(NETWORK) and node.sysctl("net/ipv4/ip_forward") == "0":
         # Single interfaces can still forward packets.
-        yield finding("warning", "", "net.ipv4.ip_forward is 0, so the node probably forwards no packets of pods")
+        yield PLAIN_WARNING.finding("net.ipv4.ip_forward is 0, so the node probably forwards no packets of pods")
 
 
 def _other_backend(context: RunContext, rules: RuleSet) -> list[str]:

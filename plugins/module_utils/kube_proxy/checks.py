@@ -9,10 +9,11 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from difflib import get_close_matches
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import format_name
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import ERROR, Code, Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Node
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice, short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
     parse_address,
     parse_network,
@@ -22,24 +23,27 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addr
 _SHOWN = 3
 #: Kubernetes allows no longer names. Comparing long texts takes long.
 _NAME_LENGTH = 253
+UNKNOWN_NODE = Code("unknown-node", ERROR, "the cluster has no Node of this name",
+                    "Set node_name to the name of this node in the cluster")
 
 
 def check_ports(ports: Sequence[ServicePort], nodes: Mapping[str, Node], endpoint_nodes: Collection[str],
-                options: ProxyOptions) -> list[str]:
+                options: ProxyOptions) -> list[Message]:
     """Return the warnings of all checks for the service ports of a family."""
     return [*(node_name_warnings(nodes, endpoint_nodes, options.node_name) if options.node_name else ()),
             *_shared_frontends(ports), *_misused_external_ips(nodes, ports, options), *_shared_node_ports(ports)]
 
 
-def node_name_warnings(nodes: Mapping[str, Node], endpoint_nodes: Collection[str], node_name: str) -> Iterator[str]:
+def node_name_warnings(nodes: Mapping[str, Node], endpoint_nodes: Collection[str],
+                       node_name: str) -> Iterator[Message]:
     """Yield warnings if ``node_name`` is probably wrong. No endpoint would be local then.
 
     A node without endpoints is fine if the cluster has a Node of that name. But if endpoints are on the same name with
     or without a domain, one of the names is wrong.
     """
     if nodes and node_name not in nodes:
-        yield Notice("unknown-node", f"node_name: there is no Node {nearest_names(node_name, nodes)}. Zone and "
-                                     "addresses of this node are unknown")
+        yield UNKNOWN_NODE.message(f"node_name: there is no Node {nearest_names(node_name, nodes)}. Zone and "
+                                   "addresses of this node are unknown")
     if endpoint_nodes and node_name not in endpoint_nodes and not (
             node_name in nodes and not any(_same_host(other, node_name) for other in endpoint_nodes)):
         yield (f"node_name: no endpoint is on node {nearest_names(node_name, endpoint_nodes)}. No endpoint counts as "

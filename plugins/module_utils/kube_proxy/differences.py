@@ -5,11 +5,11 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import node_name_of
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, REWRITE, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import (
     options_from_rules,
     versions_from_rules,
@@ -23,12 +23,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.older_state import is_older_table
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.older_state import is_older_state
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice, code_of, short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state_text import render_desired
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import STALE, counted
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import STALE, Differences, Names
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import (
     RuleChange,
@@ -37,9 +37,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.d
 
 #: Older kubelets write rules in these chains, too.
 _KUBELET_CHAINS = (chain_names.FIREWALL, chain_names.MARK_DROP, chain_names.MARK_MASQ, chain_names.POSTROUTING)
+FLUSHED = Code("flushed", DRIFT, "the named families and tables have no rules of kube-proxy", REWRITE)
+OTHER_VERSION = Code("other-version", DRIFT, "the rules are those of another version",
+                     "Remove kube_nat_layout, so that the version is detected")
+OTHER_OPTION = Code("other-option", DRIFT, "an option contradicts the rules",
+                    "Correct kube-proxy's option or the variable. Beside kube-proxy, none is needed")
+OTHER_NODE_NAME = Code("other-node-name", DRIFT,
+                       "kube-proxy runs under another node name, so it selects other local endpoints",
+                       "Start kube-proxy with the name of the Node object as --hostname-override")
 
 
-def explain_rules(params: Mapping[str, Any], node: NodeState, changes: Sequence[PlannedChange]) -> dict[str, Any]:
+def explain_rules(params: Mapping[str, Any], node: NodeState, changes: Sequence[PlannedChange]) -> Differences:
     """Return the differences in iptables mode; see :func:`explain_kinds`."""
     changed = [change for change in changes if change]
     current = _current(changed)
@@ -50,44 +58,43 @@ def explain_rules(params: Mapping[str, Any], node: NodeState, changes: Sequence[
                          map(is_older_state, changed))
 
 
-def explain_tables(params: Mapping[str, Any], node: NodeState, kinds: dict[str, Any],
-                   plans: Mapping[str, TablePlan]) -> dict[str, Any]:
+def explain_tables(params: Mapping[str, Any], node: NodeState, kinds: Differences,
+                   plans: Mapping[str, TablePlan]) -> Differences:
     """Return the differences in nftables mode; see :func:`explain_kinds`. ``plans``: by family."""
     current = {family: plan.before for family, plan in plans.items() if plan and plan.before}
     desired = {family: plan.after for family, plan in plans.items() if plan and plan.after}
     missing = [f"{family} {TABLE}" for family in desired if family not in current]
-    cause = Notice("flushed", f"the table does not exist: {', '.join(missing)}") if missing else (
+    cause = FLUSHED.message(f"the table does not exist: {', '.join(missing)}") if missing else (
         _other_version(params["layout"], versions_from_tables(current.values()))
         or _other_option(options_from_tables(desired), options_from_tables(current)))
     return explain_kinds(params, node, kinds, cause, (is_older_table(plan) for plan in plans.values() if plan))
 
 
-def explain_kinds(params: Mapping[str, Any], node: NodeState, kinds: dict[str, Any], cause: str,
-                  are_older: Iterable[bool]) -> dict[str, Any]:
+def explain_kinds(params: Mapping[str, Any], node: NodeState, kinds: Differences, cause: Finding | None,
+                  are_older: Iterable[bool]) -> Differences:
     """Return the differences by kind, with the names of service ports and of chains that no Service has.
 
     ``cause`` is there if the node's name, an option, the version or a flush explains differences. If the rules are
     those of an older state of the cluster, the only kind is ``stale``, and ``last_sync`` tells when kube-proxy last
     updated them.
     """
-    if code_of(cause) != "flushed":
+    if cause is None or cause.code != FLUSHED.name:
         cause = _other_name(node_name_of(params["node_name"]), node) or cause
     if cause:
-        return {"cause": cause, **kinds}
+        return kinds._replace(cause=cause)
     if not all(are_older):
         return kinds
-    names = {name for kind in kinds.values() for name in kind["names"]}
     # Sets that all services share only follow them.
-    stale = counted([name for name in names if "/" in name] or names)
-    return {STALE: stale, **({} if params["saves"] else _age(node))}
+    stale = Differences({STALE: Names.of([name for name in kinds.names if "/" in name] or kinds.names)})
+    return stale if params["saves"] else _with_age(stale, node)
 
 
-def _other_name(node_name: str, node: NodeState) -> str:
+def _other_name(node_name: str, node: NodeState) -> Finding | None:
     running = ask_proxy(node)
     if running is None or running.node_name in ("", node_name):
-        return ""
-    return Notice("other-node-name", f"kube-proxy runs as node {short_repr(running.node_name)} (--hostname-override), "
-                                     f"but this node is {short_repr(node_name)}")
+        return None
+    return OTHER_NODE_NAME.message(f"kube-proxy runs as node {short_repr(running.node_name)} (--hostname-override), "
+                                   f"but this node is {short_repr(node_name)}")
 
 
 def _owners(change: RuleChange) -> Iterator[tuple[str, Sequence[str], Sequence[str]]]:
@@ -103,8 +110,8 @@ def _owners(change: RuleChange) -> Iterator[tuple[str, Sequence[str], Sequence[s
         yield name, removed, added
 
 
-def _flushed(changes: Sequence[PlannedChange]) -> str:
-    """Return a sentence if tables have none of the rules that every kube-proxy writes."""
+def _flushed(changes: Sequence[PlannedChange]) -> Finding | None:
+    """Return the cause if tables have none of the rules that every kube-proxy writes."""
     empty, tables = [], 0
     for change in changes:
         current = change.state.current
@@ -115,29 +122,28 @@ def _flushed(changes: Sequence[PlannedChange]) -> str:
                        if chain.startswith("KUBE-") and chain not in _KUBELET_CHAINS):
                 empty.append(f"{current.label} {name}")
     if not empty:
-        return ""
-    return Notice("flushed", "there are no rules of kube-proxy on this node" if len(empty) == tables
-                  else f"there are no rules of kube-proxy in {', '.join(empty)}, as after a flush")
+        return None
+    return FLUSHED.message("there are no rules of kube-proxy on this node" if len(empty) == tables
+                           else f"there are no rules of kube-proxy in {', '.join(empty)}, as after a flush")
 
 
-def _other_version(version: str, versions: Sequence[str]) -> str:
+def _other_version(version: str, versions: Sequence[str]) -> Finding | None:
     if not versions or version in versions:
-        return ""
+        return None
     others = versions[0] if len(versions) == 1 else f"{versions[0]} to {versions[-1]}"
-    return Notice("other-version",
-                  f"layout: {version} is set, but the rules on the node are those of kube-proxy {others}")
+    return OTHER_VERSION.message(
+        f"layout: {version} is set, but the rules on the node are those of kube-proxy {others}")
 
 
-def _other_option(desired: Mapping[str, Any], current: Mapping[str, Any]) -> str:
-    """Return a sentence if the current rules are made with another option than the desired ones."""
+def _other_option(desired: Mapping[str, Any], current: Mapping[str, Any]) -> Finding | None:
+    """Return the cause if the current rules are made with another option than the desired ones."""
     for name, value in desired.items():
         if contradicts(value, current.get(name)):
             if value is None:
-                return Notice("other-option",
-                              f"{name} is not set, but the rules on the node use {_text(current[name])}")
-            return Notice("other-option",
-                          f"{name}: {_text(value)} is set, but the rules on the node use {_text(current[name])}")
-    return ""
+                return OTHER_OPTION.message(f"{name} is not set, but the rules on the node use {_text(current[name])}")
+            return OTHER_OPTION.message(
+                f"{name}: {_text(value)} is set, but the rules on the node use {_text(current[name])}")
+    return None
 
 
 def contradicts(desired: Any, current: Any) -> bool:
@@ -162,12 +168,11 @@ def _current(changes: Sequence[PlannedChange]) -> dict[str, str]:
     return {change.state.desired.family: change.state.current.dump.text for change in changes}
 
 
-def _age(node: NodeState) -> dict[str, Any]:
-    """Return since when the rules can be unchanged, or why that is unknown."""
-    processes = node.programs(PROXY_PROGRAMS)
-    if not processes:
-        return {"proxy": "kube-proxy does not run on this node"}
+def _with_age(stale: Differences, node: NodeState) -> Differences:
+    """Add since when the rules can be unchanged, or why that is unknown."""
+    if not node.programs(PROXY_PROGRAMS):
+        return stale._replace(proxy="kube-proxy does not run on this node")
     synced = last_sync(node)
     if synced is None:
-        return {"proxy": "kube-proxy does not answer on its metrics address"}
-    return {"last_sync": time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(synced))}
+        return stale._replace(proxy="kube-proxy does not answer on its metrics address")
+    return stale._replace(last_sync=synced)

@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
     missing_kinds,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import AUTO, detect
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.old_options import observed_changes
@@ -81,13 +82,14 @@ def cluster_for(params: Mapping[str, Any], objects: Sequence[Any] | None, warnin
     return cluster
 
 
-def provider_for(params: dict[str, Any], cluster: Cluster | None, warnings: list[str], context: RunContext,
+def provider_for(params: dict[str, Any], cluster: Cluster | None, input_warnings: Sequence[str], context: RunContext,
                  memo: Memo = NO_MEMO) -> Dataplane:
     """Return the states for the module's parameters and a cluster; None for ``state: absent`` and ``gathered``.
 
-    ``warnings`` receives those of the cluster and of the states. Raises ``ValueError`` and ``NetfilterError``.
+    ``input_warnings``: those of :func:`cluster_for`. Raises ``ValueError`` and ``NetfilterError``.
     """
     node = context.node
+    warnings: list[Message] = [*input_warnings]
     addresses = _node_addresses(params["node_addresses"], node)
     options = None
     if cluster is not None:

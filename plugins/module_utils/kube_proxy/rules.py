@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import (
     FORWARD,
@@ -38,7 +39,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.d
 
 
 def rules_provider(params: Mapping[str, Any], cluster: Cluster | None, options: ProxyOptions | None, memo: Memo,
-                   warnings: list[str], node: NodeState, node_addresses: Sequence[str]) -> IptablesDataplane:
+                   warnings: list[Message], node: NodeState, node_addresses: Sequence[str]) -> IptablesDataplane:
     """Return the provider for a cluster and options; without them, it has no desired state.
 
     ``warnings`` receives those of the states.
@@ -57,7 +58,7 @@ def rules_provider(params: Mapping[str, Any], cluster: Cluster | None, options: 
     return provider
 
 
-def _desired_state(warnings: list[str], cluster: Cluster, options: ProxyOptions, memo: Memo, family: str,
+def _desired_state(warnings: list[Message], cluster: Cluster, options: ProxyOptions, memo: Memo, family: str,
                    tool: Iptables | None) -> DesiredState:
     if options.random_fully and tool is not None and not tool.random_fully:
         warnings.append(f"{family}: this iptables version does not support --random-fully, so it is not used")
@@ -71,7 +72,7 @@ def _no_desired_state(family: str, _tool: Iptables | None) -> DesiredState:
     raise NetfilterError(f"{family}: only the states present and rendered have desired rules")
 
 
-def _absent_state(warnings: list[str], state: str, family: str, current: Tables) -> DesiredState:
+def _absent_state(warnings: list[Message], state: str, family: str, current: Tables) -> DesiredState:
     kubelet = has_kubelet_chains(current)
     if kubelet and state == "absent":
         warnings.append(f"{family}: KUBE-FIREWALL and KUBE-MARK-DROP stay, because a kubelet on this node uses them")

@@ -9,6 +9,7 @@ from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import allowed_external_ips, check_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
@@ -27,11 +28,11 @@ class ServicePorts(NamedTuple):
     ports: Sequence[ServicePort]
     #: The endpoints of each port, each once, sorted by text.
     endpoints: Sequence[Sequence[Endpoint]]
-    warnings: Sequence[str]
+    warnings: Sequence[Message]
 
 
 def ports_by_namespace(cluster: Cluster, options: ProxyOptions, family: str,
-                       memo: Memo = NO_MEMO) -> tuple[dict[str, ServicePorts], list[str]]:
+                       memo: Memo = NO_MEMO) -> tuple[dict[str, ServicePorts], list[Message]]:
     """Return the service ports of a family, and warnings about the cluster and the options.
 
     A cluster that was not read by namespace has only one. Raises ``ValueError`` if the cluster was read for another

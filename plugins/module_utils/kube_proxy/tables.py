@@ -10,6 +10,7 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import (
@@ -36,7 +37,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.d
 
 
 def table_provider(params: Mapping[str, Any], cluster: Cluster | None, options: ProxyOptions | None, memo: Memo,
-                   warnings: list[str], node: NodeState, node_addresses: Sequence[str],
+                   warnings: list[Message], node: NodeState, node_addresses: Sequence[str],
                    beside_proxy: bool = False) -> NftablesDataplane:
     """Return the provider for a cluster and options; without them, it has no desired state.
 
@@ -56,7 +57,7 @@ def table_provider(params: Mapping[str, Any], cluster: Cluster | None, options: 
     return provider
 
 
-def _desired_table(cluster: Cluster, options: ProxyOptions, memo: Memo, warnings: list[str], beside_proxy: bool,
+def _desired_table(cluster: Cluster, options: ProxyOptions, memo: Memo, warnings: list[Message], beside_proxy: bool,
                    family: str, current: NftTable | None) -> NftTable:
     if current is not None and beside_proxy:
         options = replace(options, is_programmed=partial(has_endpoint, current))

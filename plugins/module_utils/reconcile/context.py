@@ -9,6 +9,7 @@ import threading
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
     AUTO,
@@ -43,8 +44,8 @@ class RunContext:
         self.options, self.tables, self.applied_backends = options, tables, applied_backends
         self.node = node or _node_state(options)
         self.timer = PhaseTimer()
-        #: Warnings about the node and the plan.
-        self.warnings: list[str] = []
+        #: All warnings of the run, also after it has failed. Those of detection and dataplane are added at its end.
+        self.warnings: list[Message] = []
         self._rules: list[CurrentRules] | None = None
 
     def families(self, absent: bool = False) -> list[str]:

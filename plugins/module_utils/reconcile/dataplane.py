@@ -6,16 +6,19 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any, NamedTuple, Protocol
+from typing import Any, NamedTuple, Protocol, TypeVar
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
 
 _NONE = {"added": 0, "changed": 0, "removed": 0}
+Summarized = TypeVar("Summarized")
 
 
 class PlanSummary(NamedTuple):
@@ -45,8 +48,8 @@ class RunPlan(Protocol):
     def diff(self) -> list[dict[str, str]]:
         """Return the changes as an Ansible diff."""
 
-    def differences(self) -> dict[str, Any]:
-        """Return all changes by name; see ``differences.py``."""
+    def differences(self) -> Differences:
+        """Return all changes by name."""
 
     def rules_changes(self) -> Iterator[RulesChange]:
         """Yield all rules of each family that changes, before and after the run. Raises ``NetfilterError``."""
@@ -54,7 +57,7 @@ class RunPlan(Protocol):
     def service_of(self, rule: str) -> str:
         """Return the service that a rule names; empty if it names none."""
 
-    def apply(self, summarize: Callable[[], dict[str, Any]], warnings: list[str], undos: list[Undo]) -> dict[str, Any]:
+    def apply(self, summarize: Callable[[], Summarized], undos: list[Undo]) -> Summarized:
         """Write the plan and verify it. Return the result of ``summarize``, which may run while tools write.
 
         ``undos`` receives how to undo each step, before it is written. Raises ``NetfilterError``.
@@ -87,7 +90,7 @@ class Dataplane(Protocol):
     """The rules of one module for one input, in iptables with ipset or in nftables."""
 
     @property
-    def warnings(self) -> Sequence[str]:
+    def warnings(self) -> Sequence[Message]:
         """Warnings for the user. Methods may add some."""
 
     @property

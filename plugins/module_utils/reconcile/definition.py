@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
@@ -29,9 +30,9 @@ class Detection(NamedTuple):
     params: dict[str, Any]
     #: Value and source of each detected option. None if the run needs none.
     options: Mapping[str, Mapping[str, Any]] | None = None
-    warnings: Sequence[str] = ()
+    warnings: Sequence[Message] = ()
     #: Why there is nothing to compare on this node; empty if there is.
-    not_compared: str = ""
+    not_compared: Message = ""
     #: The objects in the cluster file, if they were read.
     objects: Sequence[Any] | None = None
     #: The module's table in nftables, if the run will need it. It is read while the cluster is read.

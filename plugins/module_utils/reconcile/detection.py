@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
@@ -17,10 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition
     EarlierRuns,
     ModuleDefinition,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import module_result
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
-
-Warn = Callable[[str], None]
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 
 
 def detect_options(module: ModuleDefinition, params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
@@ -37,21 +35,22 @@ def detect_options(module: ModuleDefinition, params: dict[str, Any], context: Ru
     return module.detect(params, context, earlier, objects)
 
 
-def result_of_run(found: Detection, context: RunContext, warn: Warn,
-                  carry_out: Callable[[], dict[str, Any]]) -> dict[str, Any]:
-    """Carry out a run if there is something to compare, and add what was detected to its result.
+def result_of_run(found: Detection, context: RunContext, carry_out: Callable[[], RunResult]) -> RunResult:
+    """Carry out a run if there is something to compare, and add the detected options and all warnings to its result.
 
     If there is nothing to compare, a run that may write raises ``NetfilterError``.
     """
-    for warning in found.warnings:
-        warn(warning)
-    if found.not_compared:
-        if not context.options.check_mode:
-            raise NetfilterError(found.not_compared)
-        return {**module_result(PlanSummary(), (), (), 0, PhaseTimer()), "not_compared": found.not_compared}
-    result = carry_out()
-    for warning in context.node.warnings:
-        warn(warning)
-    if "notes" in result:
-        result = {**result, "notes": [*context.node.notes, *result["notes"]]}
-    return result if found.options is None else {**result, "detected": found.options}
+    try:
+        if not found.not_compared:
+            result = carry_out()._replace(detected=found.options)
+            context.warnings += context.node.warnings
+            if result.summary:
+                result = result._replace(
+                    summary=result.summary._replace(notes=[*context.node.notes, *result.summary.notes]))
+        elif context.options.check_mode:
+            result = RunResult(PlanSummary(), timings={}, not_compared=found.not_compared)
+        else:
+            raise NetfilterError(text_of(found.not_compared))
+    finally:
+        context.warnings[:] = dict.fromkeys((*found.warnings, *context.warnings))
+    return result._replace(warnings=context.warnings)

@@ -5,19 +5,64 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Mapping
-from typing import Any
+import time
+from collections.abc import Collection, Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message, text_of
 
 MISSING = "missing"
 CHANGED = "changed"
 LEFT_OVER = "left_over"
-
 STALE = "stale"
 _MAX_NAMES = 20
 
 
-def summarize_kinds(changes: Iterable[tuple[str, object, object]]) -> dict[str, Any]:
-    """Return number and names of what is missing, changed and left over.
+class Names(NamedTuple):
+    """The service ports, chains and sets that differ in the same way."""
+
+    names: Sequence[str]
+    #: A result that was read from a file has only the first names.
+    total: int
+
+    @classmethod
+    def of(cls, names: Collection[str]) -> Names:
+        """Return the names in alphabetical order: Services, then chains and sets."""
+        return cls(sorted(names, key=lambda name: ("/" not in name, name)), len(names))
+
+
+class Differences(NamedTuple):
+    """How the current state differs from the desired one."""
+
+    #: By ``MISSING``, ``CHANGED``, ``LEFT_OVER`` and ``STALE``.
+    kinds: Mapping[str, Names] = {}
+    #: What explains all differences, such as a flush or another option.
+    cause: Message = ""
+    #: For stale rules: when kube-proxy last updated them, in seconds since 1970, or else why that is unknown.
+    last_sync: float | None = None
+    proxy: str = ""
+
+    @property
+    def names(self) -> set[str]:
+        """The names of all kinds."""
+        return {name for kind in self.kinds.values() for name in kind.names}
+
+    def only(self, names: set[str]) -> Differences:
+        """Return the differences that have one of these names."""
+        return self._replace(kinds={key: Names.of(common) for key, kind in self.kinds.items()
+                                    if (common := names.intersection(kind.names))})
+
+    def to_json(self) -> dict[str, Any]:
+        """Return the field, with only the first names of each kind."""
+        synced = "" if self.last_sync is None else time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(self.last_sync))
+        texts = {"cause": text_of(self.cause), "proxy": self.proxy, "last_sync": synced}
+        return {**{key: text for key, text in texts.items() if text},
+                **{key: {"count": kind.total, "names": list(kind.names[:_MAX_NAMES])}
+                   for key, kind in self.kinds.items()}}
+
+
+def summarize_kinds(changes: Iterable[tuple[str, object, object]]) -> Differences:
+    """Return what is missing, changed and left over.
 
     ``changes``: a name with what is removed and what is added. Empty values count as nothing.
     """
@@ -25,16 +70,5 @@ def summarize_kinds(changes: Iterable[tuple[str, object, object]]) -> dict[str, 
     for name, removed, added in changes:
         kind = CHANGED if removed and added else LEFT_OVER if removed else MISSING
         kinds[name] = kind if kinds.get(name, kind) == kind else CHANGED
-    return {kind: counted([name for name, found in kinds.items() if found == kind])
-            for kind in (MISSING, CHANGED, LEFT_OVER) if kind in kinds.values()}
-
-
-def counted(names: Collection[str]) -> dict[str, Any]:
-    """Return the number of names, and the names in alphabetical order: Services, then chains and sets."""
-    return {"count": len(names), "names": sorted(names, key=lambda name: ("/" not in name, name))}
-
-
-def shortened(differences: Mapping[str, Any]) -> dict[str, Any]:
-    """Return differences as modules do, with only the first names of each kind."""
-    return {key: {**value, "names": value["names"][:_MAX_NAMES]} if isinstance(value, dict) else str(value)
-            for key, value in differences.items()}
+    return Differences({kind: Names.of([name for name, found in kinds.items() if found == kind])
+                        for kind in (MISSING, CHANGED, LEFT_OVER) if kind in kinds.values()})

@@ -9,14 +9,14 @@ All families are planned before the first one is written. If a step fails, every
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, WARNING, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import FlowError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector, find_flows
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram, describe
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary, RunPlan
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import RunPlan
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError, undone_on_failure
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import (
     finish_cleanup,
@@ -25,21 +25,26 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_clean
     recorded_selectors,
     start_cleanup,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult, describe_flows
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import check_traffic
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import traffic_of, unfinished_of
 
+STALE_FLOWS = Code("stale-flows", DRIFT, "an interrupted run has left flows to removed endpoints",
+                   "Run metal.nodenet.apply, which deletes the flows")
+#: Marks the warning that another program manages the rules. An audit expects that program, so it is no public code.
+OTHER_PROGRAM = "other-program"
+
 
 def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]], context: RunContext,
-              before_write: Callable[[], None]) -> dict[str, Any]:
-    """Carry out a plan, except in check mode. Return the module's result.
+              before_write: Callable[[], None]) -> RunResult:
+    """Carry out a plan, except in check mode.
 
     ``before_write`` is called before the first change. It raises an exception to prevent it.
 
     Raises ``NetfilterError`` before anything is written, and ``ReconcileError`` afterwards. The message says whether
     the node has its old state again.
     """
-    options, timer, warnings = context.options, context.timer, context.warnings
+    options, timer = context.options, context.timer
     with timer.phase("plan"):
         if plan and options.expect_plan is not None:
             _check_hash(plan.summary().sha256, options.expect_plan)
@@ -52,18 +57,19 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
             check_traffic(plan.rules_changes(), plan.service_of, options.refuse)
     changed = bool(plan) or flow_count > 0
 
-    def summarize() -> dict[str, Any]:
+    def summarize() -> RunResult:
         with timer.phase("difference"):
-            result = module_result(plan.summary(), plan.diff(), stale, flow_count, timer)
-            if changed and options.check_mode:
-                result["differences"] = plan.differences() if plan else {
-                    "cause": Notice("stale-flows", f"{flow_count} connection-tracking flows lead to removed endpoints")}
-        if changed and options.check_mode:
-            with timer.phase("traffic"):
-                result["traffic"] = traffic_of(plan.rules_changes(), plan.service_of)
-            if not result["traffic"]["complete"]:
-                result["notes"].append(f"Some effects are unknown: {unfinished_of(result['traffic'])}")
-        return result
+            summary = plan.summary()
+            result = RunResult(summary, plan.diff(), stale, flow_count, timer.timings)
+            if not (changed and options.check_mode):
+                return result
+            differences = plan.differences() if plan else Differences(
+                cause=STALE_FLOWS.message(f"{flow_count} connection-tracking flows lead to removed endpoints"))
+        with timer.phase("traffic"):
+            traffic = traffic_of(plan.rules_changes(), plan.service_of)
+        if not traffic["complete"]:
+            summary = summary._replace(notes=[*summary.notes, f"Some effects are unknown: {unfinished_of(traffic)}"])
+        return result._replace(summary=summary, differences=differences, traffic=traffic)
 
     writes = changed and not options.check_mode
     others = () if options.takeover else other_programs()
@@ -71,25 +77,16 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
         message = f"{describe(others)}. Stop it first, or set takeover: true."
         if writes:
             raise NetfilterError(message)
-        warnings.append(Notice("other-program", message))
+        context.warnings.append(Finding(OTHER_PROGRAM, WARNING, "", (), 0, message, ""))
     if not writes:
         return summarize()
     before_write()
     start_cleanup(stale)
     with undone_on_failure(timer) as undos:
-        result = plan.apply(summarize, warnings, undos)
+        result = plan.apply(summarize, undos)
     with timer.phase("flows"):
         _delete_stale_flows(stale)
     return result
-
-
-def module_result(summary: PlanSummary, diff: Sequence[dict[str, str]], stale: Sequence[FlowSelector],
-                  flow_count: int, timer: PhaseTimer) -> dict[str, Any]:
-    """Return the result of ``state: present`` and ``absent``, as the modules document it."""
-    return {"changed": summary.changed or flow_count > 0, "diff": diff, "notes": list(summary.notes),
-            "plan": {**summary.counts, "flows": {"added": 0, "changed": 0, "removed": flow_count}},
-            "plan_sha256": summary.sha256, "stale_flows": [_describe_flows(selector) for selector in stale],
-            "timings": timer.timings}
 
 
 def _check_hash(found: str, expected: str) -> None:
@@ -111,24 +108,11 @@ def _stale_flows(plan: RunPlan) -> list[FlowSelector]:
     return merge_selectors(recorded, selectors)
 
 
-def _describe_flows(selector: FlowSelector) -> dict[str, Any]:
-    return {"family": selector.family, "protocol": selector.protocol_name, "destinations": sorted(selector.addresses),
-            "port": selector.port, "service": selector.service, "reason": selector.reason,
-            "kept_endpoints": sorted(_endpoint(ip, port) for ip, port in selector.keep)}
-
-
-def _endpoint(ip: str, port: int) -> str:
-    if not port:
-        return ip
-    return f"[{ip}]:{port}" if ":" in ip else f"{ip}:{port}"
-
-
 def _delete_stale_flows(selectors: Sequence[FlowSelector]) -> None:
     try:
         # This reads the flows again: until the new rules were in place, packets could still create stale flows.
         finish_cleanup(selectors)
     except FlowError as error:
-        details = {"changed": True, "rolled_back": False,
-                   "stale_flows": [_describe_flows(selector) for selector in selectors]}
+        details = {"changed": True, "rolled_back": False, "stale_flows": describe_flows(selectors)}
         raise ReconcileError(f"the rules were changed and stay, but {error}. The next run deletes the flows in "
                              "stale_flows.", details) from None

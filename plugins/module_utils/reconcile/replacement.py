@@ -7,15 +7,22 @@ from __future__ import annotations
 
 import hashlib
 from collections.abc import Callable, Iterator
-from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, Code
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import DataplanePlan, PlanSummary
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import (
+    DataplanePlan,
+    PlanSummary,
+    Summarized,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
+
+OTHER_MODE = Code("other-mode", DRIFT, "the node has rules of kube-proxy's other mode",
+                  "Set kube_nat_mode to the mode of the node, or run metal.nodenet.apply to switch")
 
 
 class Replacement:
@@ -47,10 +54,10 @@ class Replacement:
         """Return the changes as an Ansible diff."""
         return [*self._plan.diff(), *self._removal.diff()]
 
-    def differences(self) -> dict[str, Any]:
+    def differences(self) -> Differences:
         """Return the changes by name, as in the module's result."""
-        return {**(self._plan or self._removal).differences(),
-                "cause": Notice("other-mode", f"the rules on the node are those of {self._removal.name} mode")}
+        return (self._plan or self._removal).differences()._replace(
+            cause=OTHER_MODE.message(f"the rules on the node are those of {self._removal.name} mode"))
 
     def service_of(self, rule: str) -> str:
         """Return the service that a rule names; empty if it names none."""
@@ -62,8 +69,8 @@ class Replacement:
             rules = read_node_rules(self._context.node, family)
             yield self._removal.rules_around(self._plan.rules_around(RulesChange(rules, rules)))
 
-    def apply(self, summarize: Callable[[], dict[str, Any]], warnings: list[str], undos: list[Undo]) -> dict[str, Any]:
+    def apply(self, summarize: Callable[[], Summarized], undos: list[Undo]) -> Summarized:
         """Write and verify the new rules, then remove the old ones. Return the result of ``summarize``."""
-        result = self._plan.apply(summarize, warnings, undos)
-        self._removal.apply(dict, warnings, undos)
+        result = self._plan.apply(summarize, undos)
+        self._removal.apply(lambda: None, undos)
         return result

@@ -23,11 +23,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
     concerns_services,
     public_result,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import counted
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog, FinishedLog
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import Collected, services_digest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.window import Window
@@ -38,6 +38,9 @@ _AHEAD = 1.0
 
 Ask = Callable[[AuditRequest], dict[str, Any]]
 Results = dict[str, dict[str, Any]]
+CHANGES_UNKNOWN = Code("changes-unknown", WARNING,
+                       "the API server failed during the audit, so differences may be changes of the cluster",
+                       "Check the connection to the API server, and run the audit again", whole_node=True)
 
 
 class _Reading(NamedTuple):
@@ -45,11 +48,11 @@ class _Reading(NamedTuple):
 
     node: NodeState
     window: Window
-    results: Results
+    results: dict[str, RunResult]
 
     @property
     def differs(self) -> bool:
-        return any(one["changed"] for one in self.results.values())
+        return any(one.changed for one in self.results.values())
 
 
 def audit_with_changes(request: AuditRequest, ask: Ask, log: ChangeLog, tolerance: float,
@@ -114,11 +117,11 @@ def audit_collected(request: AuditRequest, collected: Collected) -> Results:
     elif reading.differs and earlier and is_same_cluster:
         results = {name: _without_unknown(one, earlier[0], reading) for name, one in comparisons.items()}
     return _public(partial(_diagnose, comparisons, reading.node, log, collected.starts[-1], 0),
-                   {name: {**one, "collected": collected.created} for name, one in results.items()}, *warnings)
+                   {name: one._replace(collected=collected.created) for name, one in results.items()}, *warnings)
 
 
-def _unknown_changes(problem: str) -> str:
-    return Notice("changes-unknown", f"the differences may be changes of the cluster during the audit: {problem}")
+def _unknown_changes(problem: str) -> Finding:
+    return CHANGES_UNKNOWN.finding(f"the differences may be changes of the cluster during the audit: {problem}")
 
 
 def _compare(comparisons: Mapping[str, Comparison], node: NodeState, log: FinishedLog, start: float) -> _Reading:
@@ -130,7 +133,7 @@ def _compare(comparisons: Mapping[str, Comparison], node: NodeState, log: Finish
 
 
 def _diagnose(comparisons: Mapping[str, Comparison], node: NodeState, log: FinishedLog, start: float, end: float,
-              result: Mapping[str, Any]) -> list[Finding]:
+              result: RunResult) -> list[Finding]:
     """Diagnose the node. An alarm counts only after all changes up to the end of the read are known."""
     comparison, known = comparisons[KUBE_PROXY], len(log.changes)
     if comparison.params["cluster_sha256"] != log.sha256:
@@ -143,34 +146,27 @@ def _diagnose(comparisons: Mapping[str, Comparison], node: NodeState, log: Finis
     return Window(comparison.objects or (), log.changes, start).diagnose(comparison, node, result)
 
 
-def _public(diagnose: Callable[[Mapping[str, Any]], list[Finding]], results: Results, *warnings: str) -> Results:
-    return {name: public_result(name, {**one, "warnings": [*one["warnings"], *warnings]},
+def _public(diagnose: Callable[[RunResult], list[Finding]], results: Mapping[str, RunResult],
+            *warnings: Finding) -> Results:
+    return {name: public_result(name, one._replace(warnings=[*one.warnings, *warnings]),
                                 diagnose(one) if name == KUBE_PROXY else ()) for name, one in results.items()}
 
 
-def _without_unknown(comparison: Comparison, first: _Reading, second: _Reading) -> dict[str, Any]:
+def _without_unknown(comparison: Comparison, first: _Reading, second: _Reading) -> RunResult:
     """Return the second result of a module without the differences that states between two lists can explain."""
     module = comparison.module.name
     before, result = first.results[module], second.results[module]
     incomplete = second.window.incomplete
-    if not result["changed"] or not (incomplete if module == KUBE_PROXY else "" in incomplete):
+    if not result.differences or not (incomplete if module == KUBE_PROXY else "" in incomplete):
         return result
-    if "cause" in result["differences"] or len({
-            comparison.compare(one.node).get("plan_sha256") for one in (first, second)}) == 1:
+    if result.differences.cause or len({
+            (comparison.compare(one.node).summary or PlanSummary()).sha256 for one in (first, second)}) == 1:
         # Rules that stay the same for so long do not follow the cluster.
         return result
-    lasting = _names(before) & _names(result)
+    lasting = before.differences.names & result.differences.names if before.differences else set()
     unknown = {name for name in lasting if module != KUBE_PROXY or name.partition(":")[0] in incomplete}
     certain = lasting - unknown
-    kept = {"warnings": result["warnings"], "detected": result.get("detected"), "not_judged": sorted(unknown)}
     if not certain:
-        return {"changed": False, **kept}
-    differences = {key: counted(certain.intersection(value["names"])) if isinstance(value, dict) else value
-                   for key, value in result["differences"].items()
-                   if not isinstance(value, dict) or certain.intersection(value["names"])}
+        return RunResult(warnings=result.warnings, detected=result.detected, not_judged=sorted(unknown))
     # The effects on traffic include those of the other services.
-    return {**result, **kept, "differences": differences, "traffic": None}
-
-
-def _names(result: Mapping[str, Any]) -> set[str]:
-    return {name for kind in result.get("differences", {}).values() if isinstance(kind, dict) for name in kind["names"]}
+    return result._replace(not_judged=sorted(unknown), differences=result.differences.only(certain), traffic=None)

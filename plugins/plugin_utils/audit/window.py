@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state imp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import LIST, Key, LogEntry, key_of
 
 _SERVICE_KINDS = ("Service", "EndpointSlice")
@@ -55,18 +56,18 @@ class Window:
         self._unchanged = [item for (name, _kind), states in self._states.items() if name and name not in self._changed
                            for item in states[0].values()]
 
-    def compare(self, comparison: Comparison, node: NodeState) -> dict[str, Any]:
+    def compare(self, comparison: Comparison, node: NodeState) -> RunResult:
         """Return the result for a state that the node matches. If there is none, return that for the nearest one."""
         is_proxy = comparison.module is KUBE_NAT_CHAINS
         results = []
         for others in self._other_objects(comparison, node):
             results.append(comparison._replace(objects=others).compare(
                 node, self._nearest if is_proxy else None, self._all_states))
-            if not results[-1]["changed"] and not results[-1].get("failed"):
+            if not results[-1].changed and not results[-1].error:
                 return results[-1]
         return results[0]
 
-    def diagnose(self, comparison: Comparison, node: NodeState, result: Mapping[str, Any]) -> list[Finding]:
+    def diagnose(self, comparison: Comparison, node: NodeState, result: RunResult) -> list[Finding]:
         """Diagnose the node with the endpoints that did not change. The pods of others may have had no network."""
         objects = []
         for (_name, kind), states in self._states.items():

@@ -9,7 +9,6 @@ from collections.abc import Collection, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     BROKEN,
     DIFFERS,
@@ -23,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.codes import CODES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, ReportError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 
@@ -52,7 +52,7 @@ def _read(entry: Any, name: str) -> tuple[str, str]:
         raise ReportError(f"{name}: {short_repr(entry)} must be a code, or have the texts code and subject")
     if not isinstance(code, str) or code not in CODES:
         raise ReportError(f"{name}: there is no code {nearest_names(str(code), CODES)}")
-    if CODES[code][0] == ERROR:
+    if CODES[code].severity == ERROR:
         raise ReportError(f"{name}: with {short_repr(code)}, a node is not checked, so it cannot be ok. Remove failed "
                           "from nodenet_fail_on instead")
     return code, subject

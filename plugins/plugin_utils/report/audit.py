@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES, finding
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RUN_FAILED
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     BROKEN,
     DIFFERS,
@@ -32,8 +32,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     verdict_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.codes import CODES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ModuleResult, read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NO_RESULT
 
 #: In this order, so that the problems are next to the summary at the end of the output.
 _VERDICTS = {OK: "ok", NOT_COMPARED: "not compared", DIFFERS: "differ", BROKEN: "broken", FAILED: "failed"}
@@ -136,8 +138,7 @@ def read_audit(results: Path, hosts: Iterable[str], errors: Mapping[str, str], n
 def _verdict(modules: Sequence[ModuleResult], error: str) -> Verdict:
     findings = [one for module in modules for one in module.findings]
     if error or not modules:
-        findings.insert(0, finding("error", "", error) if error
-                        else finding("no-result", "", "no module recorded a result"))
+        findings.insert(0, RUN_FAILED.finding(error) if error else NO_RESULT.finding("no module recorded a result"))
     # What several modules say in the same words concerns the node.
     shared = Counter(one._replace(module="") for one in findings if one.severity in (ERROR, UNKNOWN, WARNING))
     findings = [one._replace(module="") if shared[one._replace(module="")] > 1 else one for one in findings]

@@ -12,11 +12,11 @@ from pathlib import Path
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack, unpack
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, format_summary, in_order
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NO_RESULT
 
 
 def audit_data(audit: Audit, about: Mapping[str, str]) -> dict[str, Any]:
@@ -43,7 +43,7 @@ def merge_audits(parts: Sequence[Any], hosts: Iterable[str]) -> tuple[Audit, dic
     ``parts``: paths of verify.json files, and values of :func:`slice_stats`. The newest result of a host counts.
     ``hosts``: those that must have one.
     """
-    missing = Verdict("", (finding("no-result", "", "missing: no partial result has this node"),))
+    missing = Verdict("", (NO_RESULT.finding("missing: no partial result has this node"),))
     merged = dict.fromkeys(hosts, missing)
     reports = sorted((_read(part, index) for index, part in enumerate(parts)), key=lambda one: one[0])
     for _created, _source, verdicts in reports:

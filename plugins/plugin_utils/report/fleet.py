@@ -16,9 +16,11 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, Names
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import change_keys, stored_review
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
@@ -28,7 +30,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.endpoints imp
     review_diff,
     review_traffic,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NODE_UNREACHABLE, error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import (
     Traffic,
     View,
@@ -227,11 +229,20 @@ def _read_json(path: Path) -> dict[str, Any] | None:
 
 def _findings(name: str, result: Mapping[str, Any], now: datetime) -> list[Finding]:
     if result.get("unreachable"):
-        return [finding("unreachable", "", error_of(result))]
+        return [NODE_UNREACHABLE.finding(error_of(result))]
     if "findings" in result:
         return [Finding.from_json(one) for one in result["findings"]]
-    # Modules return findings only if they succeed in check mode.
-    return list(findings_of(name, {**result, "msg": error_of(result)}, result.get("warnings") or (), now))
+    return list(findings_of(name, _without_findings(result), now.timestamp()))
+
+
+def _without_findings(result: Mapping[str, Any]) -> RunResult:
+    """Read a result of a run that has failed or written, or of an earlier release. It has no findings."""
+    fields = result.get("differences") or {}
+    synced = datetime.fromisoformat(fields["last_sync"]).timestamp() if "last_sync" in fields else None
+    kinds = {key: Names(kind["names"], kind["count"]) for key, kind in fields.items() if isinstance(kind, dict)}
+    return RunResult(PlanSummary(bool(result.get("changed"))), traffic=result.get("traffic"), error=error_of(result),
+                     differences=Differences(kinds, fields.get("cause", ""), synced, fields.get("proxy", "")),
+                     not_compared=result.get("not_compared") or "", warnings=result.get("warnings") or ())
 
 
 def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> ModuleResult:

@@ -14,6 +14,7 @@ from typing import Any
 
 import ansible.constants as C
 from ansible.errors import AnsibleActionFail
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import ERROR, Code
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 
 #: The first word of the message about a failed connection.
@@ -21,6 +22,10 @@ UNREACHABLE = "unreachable"
 
 #: How many lines of a program's error message are shown.
 _MAX_ERROR_LINES = 3
+NODE_UNREACHABLE = Code("unreachable", ERROR, "Ansible cannot connect",
+                        "Check the address of the node, SSH and the user")
+NO_RESULT = Code("no-result", ERROR, "no task or slice has a result for the node",
+                 "Audit this node. If it belongs to a slice, check why that job has no result")
 
 
 def results_folder(path: str) -> Path:

@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied i
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import node_name_of
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
     health_check_addresses,
     provider_for,
@@ -44,7 +45,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summa
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import RunResult, run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 
@@ -104,13 +106,12 @@ class ModuleUpdater:
         options = RunOptions.from_params(params, check_mode=False)
         before = self._read_fingerprints() if self._known and (compare or self.is_untouched()) else []
         known, self._known, self._input = self._known, None, None
-        warnings: list[str] = []
         module = MODULES[self._module]
         context = RunContext(options, module.tables, None if compare else known,
                              applied_backends=configuration.backends())
         if context.node is not known:
             context.read_ahead()
-        done = run(context, partial(self._build, params, needed, context), warnings.append,
+        done = run(context, partial(self._build, params, needed, context),
                    partial(guard.begin_write, self._state_dir, None, self._module))
         self._known = KernelState(options.lock_timeout)
         for plan in done.plans:
@@ -122,6 +123,7 @@ class ModuleUpdater:
         # at the same time, so the next check reads the rules.
         self._fingerprints = before if before and not has_sets and self._read_fingerprints() == before else []
         self._input = new_input
+        warnings = list(map(text_of, context.warnings))
         for warning in warnings:
             if warning not in self._warnings:
                 self._log(f"{self._module}: warning: {warning}")
@@ -163,9 +165,9 @@ class ModuleUpdater:
 
 def _summary(done: RunResult) -> str:
     """Return which services have changed, and how many chains, rules and so on."""
-    if not done.result["changed"]:
+    if not done.changed:
         return ""
     names = done.plans[0].changed_services()
     more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
     services = f"{', '.join(names[:_NAMED])}{more}: " if names else ""
-    return services + describe_counts(done.result["plan"])
+    return services + describe_counts(done.counts)

@@ -20,7 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.m
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import RunResult
+    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 
 _LOCK_TIMEOUT = 10
 

@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_ap
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import find_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import describe_counts
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
@@ -39,8 +40,11 @@ def _reapply(state_dir: StateDir, configuration: Configuration, log: Log) -> boo
         context = RunContext(RunOptions.from_params(params, check_mode=False), MODULES[module].tables,
                              applied_backends=configuration.backends())
         context.read_ahead()
-        done = run(context, partial(MODULES[module].build, params, None, context),
-                   lambda warning: log(f"{module}: warning: {warning}"))
+        try:
+            done = run(context, partial(MODULES[module].build, params, None, context))
+        finally:
+            for warning in context.warnings:
+                log(f"{module}: warning: {text_of(warning)}")
     except (NetfilterError, ValueError) as error:
         log(f"{module}: NOT restored: {error}")
         return False
@@ -48,8 +52,8 @@ def _reapply(state_dir: StateDir, configuration: Configuration, log: Log) -> boo
         log(f"{module}: NOT restored: {state_dir.file(APPLIED, module + '.json')} lacks the option {error}. Another "
             "release wrote the file. Run the module again with remember: true.")
         return False
-    counts = describe_counts(done.result["plan"])
-    log(f"{module}: " + (f"restored: {counts}" if done.result["changed"] else "nothing was missing"))
+    counts = describe_counts(done.counts)
+    log(f"{module}: " + (f"restored: {counts}" if done.changed else "nothing was missing"))
     return _update_markers(state_dir, configuration, find_markers(done), log)
 
 

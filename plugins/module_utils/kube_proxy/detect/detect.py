@@ -14,6 +14,7 @@ from contextlib import suppress
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, node_name_of, read_input
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
     PROXY_CONFIG,
     add_cluster,
@@ -41,7 +42,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ta
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, MODES, NFTABLES, PRIMARY
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
@@ -53,6 +53,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition
 AUTO = "auto"
 _RUNNING = "running kube-proxy"
 _RULES = "rules on the node"
+PROXY_SILENT = Code("proxy-silent", WARNING, "kube-proxy does not answer on its metrics address",
+                    "Check whether kube-proxy hangs")
 
 
 def detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
@@ -84,10 +86,11 @@ def _detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
         return Detection(params, {}, not_compared=_other_mode(running.mode, params["mode"]))
     sources = _last_applied(earlier.params) if running is None else [
         Source(_RUNNING, {**running.options, "mode": running.mode}, supported_versions(running.version, warnings))]
+    silent = []
     if processes and names and not sources:
-        warnings.append(Notice("proxy-silent", f"{processes[0].name} is running on this node, but does not answer on "
-                               "its metrics address. Its options are detected from the rules on the node and from the "
-                               "cluster file"))
+        silent.append(PROXY_SILENT.message(
+            f"{processes[0].name} is running on this node, but does not answer on its metrics address. Its options are "
+            "detected from the rules on the node and from the cluster file"))
     is_complete = _is_complete(names, sources)
     if objects is None and not is_complete:
         objects = _read_objects(params, warnings)
@@ -101,7 +104,7 @@ def _detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
             # These rules may be our own.
             found = found.without(earlier.explicit)
         sources += _rules_and_cluster(params, found, objects, warnings)
-    detection = _combine({**params, "mode": mode}, names, sources, objects, warnings)
+    detection = _combine({**params, "mode": mode}, names, sources, objects, [*silent, *warnings])
     if params["mode"] == AUTO and mode == NFTABLES:
         return detection._replace(options={"mode": {"value": mode, "source": origin}, **(detection.options or {})})
     return detection
@@ -182,7 +185,7 @@ def _rules_and_cluster(params: Mapping[str, Any], found: Source, objects: Sequen
 
 
 def _combine(params: Mapping[str, Any], names: Sequence[str], sources: Sequence[Source], objects: Sequence[Any] | None,
-             warnings: Sequence[str]) -> Detection:
+             warnings: Sequence[Message]) -> Detection:
     detected, conflicts = combine(names, sources, params["mode"])
     values = {name: one["value"] for name, one in detected.items()}
     return Detection({**params, **values}, detected, [*warnings, *conflicts], objects=objects)

@@ -11,6 +11,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, node_name_of, read_input
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
     add_cluster,
     configured_mode,
@@ -33,7 +34,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.name
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers, split_key
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import host_cidr, parse_address
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -44,6 +44,8 @@ _IPVS_DEFAULTS: dict[str, Any] = {"scheduler": "rr", "strict_arp": False, "exclu
 #: The first and the last minor version that was compared with the real kube-proxy.
 _FIRST, _LAST = "1.29", "1.34"
 _masquerade = re.compile(r"\n-A KUBE-SERVICES (?:! -s (\S+) )?(?:! -i (\S+) )?.*-CLUSTER-IP (\S+) -j KUBE-MARK-MASQ")
+NOT_RECORDED = Code("not-recorded", NOTE, "IPVS mode of this version of kube-proxy is not tested",
+                    "If healthy nodes differ, report it with the archive of metal.nodenet.collect")
 
 
 def detect_ipvs(params: Mapping[str, Any], context: RunContext, earlier: EarlierRuns,
@@ -79,10 +81,11 @@ def detect_ipvs(params: Mapping[str, Any], context: RunContext, earlier: Earlier
         detected[name] = {"value": source.options.get(name, default), "source": source.name}
     params.update({name: one["value"] for name, one in detected.items()})
     version = PROXY_VERSIONS[params[LAYOUT]].minor
+    untested = []
     if version > _LAST:
-        warnings.append(Notice("not-recorded", f"IPVS mode of kube-proxy {version} is compared as its source describes "
-                                               f"it. Only {_FIRST} to {_LAST} were tested"))
-    return Detection(params, detected, [*warnings, *conflicts], objects=objects, not_compared=(
+        untested.append(NOT_RECORDED.message(f"IPVS mode of kube-proxy {version} is compared as its source describes "
+                                             f"it. Only {_FIRST} to {_LAST} were tested"))
+    return Detection(params, detected, [*warnings, *untested, *conflicts], objects=objects, not_compared=(
         f"kube-proxy {version} runs in ipvs mode on this node. That is supported since {_FIRST}" * (version < _FIRST)))
 
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names, fixed_chains
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.context import (
     LARGE_CLUSTER,
@@ -59,7 +60,7 @@ class _Rules(NamedTuple):
 
 
 def desired_state(cluster: Cluster, options: ProxyOptions, family: str,
-                  memo: Memo = NO_MEMO) -> tuple[DesiredState, list[str]]:
+                  memo: Memo = NO_MEMO) -> tuple[DesiredState, list[Message]]:
     """Return the desired state of one family, and warnings about the cluster and the options.
 
     Raises ``ValueError`` if the cluster was read for another kube-proxy version than the options name.

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.context import render_context
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import desired_service_cidrs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.fixed_objects import chains, sets
@@ -29,7 +30,7 @@ def with_defaults(options: ProxyOptions) -> ProxyOptions:
 
 
 def desired_table(cluster: Cluster, options: ProxyOptions, family: str, service_cidrs: Sequence[str] = (),
-                  memo: Memo = NO_MEMO) -> tuple[NftTable, list[str]]:
+                  memo: Memo = NO_MEMO) -> tuple[NftTable, list[Message]]:
     """Return kube-proxy's table of one family, and warnings about the cluster and the options.
 
     ``service_cidrs``: the networks of cluster IPs, if they are known. Raises ``ValueError`` if kube-proxy has no
@@ -55,7 +56,7 @@ def desired_table(cluster: Cluster, options: ProxyOptions, family: str, service_
 
 
 def desired_for_node(cluster: Cluster, options: ProxyOptions, family: str, current: NftTable | None,
-                     beside_proxy: bool, memo: Memo = NO_MEMO) -> tuple[NftTable, list[str]]:
+                     beside_proxy: bool, memo: Memo = NO_MEMO) -> tuple[NftTable, list[Message]]:
     """Return the result of :func:`desired_table` for a node that has the table ``current``.
 
     ``beside_proxy``: a running kube-proxy has written that table.

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import packet_counters
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import cluster_for, options_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.findings import Finding, Result
@@ -54,7 +55,7 @@ def check_node(params: dict[str, Any], objects: Sequence[Any], context: RunConte
     for current in context.rules():
         family = current.tool.family
         services = service_ports(cluster, options, family)
-        warnings += [text for text in services.warnings if text not in warnings]
+        warnings += [text for text in map(text_of, services.warnings) if text not in warnings]
         yield from localhost_findings(services.ports, options, family, counters.get("localhost_nodeports_accepted"))
         yield from address_findings(services.ports, options, family)
         rules = RuleSet(family, current.dump.tables, Addresses.of_node(node, family),

@@ -15,6 +15,7 @@ import zlib
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import PlanError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
     IPV4,
@@ -142,7 +143,7 @@ def _lines(change: SetChange, desired: DesiredSet, family: str, existing: frozen
         yield f"destroy {temporary}"
 
 
-def keep_referenced_sets(changes: Sequence[SetChange], plan: FamilyPlan, warnings: list[str]) -> list[SetChange]:
+def keep_referenced_sets(changes: Sequence[SetChange], plan: FamilyPlan, warnings: list[Message]) -> list[SetChange]:
     """Drop the deletion of sets that foreign rules use, and add a warning for each."""
     kept_changes = []
     for change in changes:

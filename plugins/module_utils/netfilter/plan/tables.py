@@ -11,7 +11,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice, short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Message
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import PlanError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
     AtomicGroups,
@@ -33,6 +34,10 @@ EMPTY_TABLE = Table({}, {})
 
 #: The longest chain name that the kernel accepts.
 CHAIN_NAME_BYTES = 28
+RULE_IN_FRONT = Code(
+    "rule-in-front", WARNING,
+    "a foreign rule above the jumps may take packets. Not reported where the diagnosis has evaluated it",
+    "Move the rule below the jumps, unless it is meant for services")
 
 
 class ChainWrite(NamedTuple):
@@ -87,7 +92,7 @@ class FamilyPlan(NamedTuple):
 
     family: str
     tables: list[TablePlan]
-    warnings: list[str]
+    warnings: list[Message]
     #: What is unusual on the node but needs no change.
     notes: Sequence[str] = ()
 
@@ -100,7 +105,7 @@ def plan_family(current: Tables, desired: DesiredState) -> FamilyPlan:
 
     Raises ``PlanError`` if the kernel would reject the desired state, for example because of a long chain name.
     """
-    warnings: list[str] = []
+    warnings: list[Message] = []
     notes: list[str] = []
     tables = []
     for name, desired_table in desired.tables.items():
@@ -124,7 +129,7 @@ def chains_after(before: Table, plan: TablePlan) -> dict[str, Sequence[str]]:
     return after
 
 
-def _plan_table(name: str, current: Table, desired: DesiredTable, family: str, warnings: list[str],
+def _plan_table(name: str, current: Table, desired: DesiredTable, family: str, warnings: list[Message],
                 notes: list[str]) -> TablePlan:
     writes = []
     known = current.compared.get
@@ -206,15 +211,15 @@ def _place_jumps(current: Table, desired: DesiredTable, jumps: Sequence[Jump], s
             for parent in dict.fromkeys([*(jump.parent for jump in jumps), *current.policies])}
 
 
-def _check_rules_in_front(chain: str, in_front: Sequence[str], desired: DesiredTable, warnings: list[str],
+def _check_rules_in_front(chain: str, in_front: Sequence[str], desired: DesiredTable, warnings: list[Message],
                           notes: list[str]) -> None:
     """Add a warning for foreign rules above our jumps that can take packets away from them, and a note for others."""
     rules = [rule for rule in in_front if not target_of(rule).startswith(desired.tolerated_targets)]
     dangerous = list(filter(takes_packets, rules))
     if dangerous:
         more = f" (and {len(dangerous) - 1} more)" if len(dangerous) > 1 else ""
-        warnings.append(Notice("rule-in-front", f"{chain}: a foreign rule above our jumps can take traffic away from "
-                                                f"services: {short_repr(dangerous[0])}{more}"))
+        warnings.append(RULE_IN_FRONT.message(f"{chain}: a foreign rule above our jumps can take traffic away from "
+                                              f"services: {short_repr(dangerous[0])}{more}"))
     elif rules:
         notes.append(f"{chain}: foreign rules above our jumps: {len(rules)}")
 

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain, Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import (
     EMPTY_TABLE,
@@ -24,12 +25,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text
 
 def undo(plan: FamilyPlan, current: Tables) -> FamilyPlan:
     """Return the changes that lead from the current state back to the state before ``plan``."""
-    warnings: list[str] = []
+    warnings: list[Message] = []
     tables = [_undo_table(table, current, plan.family, warnings) for table in plan.tables]
     return FamilyPlan(plan.family, tables, warnings)
 
 
-def _undo_table(plan: TablePlan, current: Tables, family: str, warnings: list[str]) -> TablePlan:
+def _undo_table(plan: TablePlan, current: Tables, family: str, warnings: list[Message]) -> TablePlan:
     chains = current.get(plan.table, EMPTY_TABLE).chains
     edits = [_undo_edit(edit, chains.get(edit.parent, []), family) for edit in plan.edits]
     #: All chains as they will be after the undo.

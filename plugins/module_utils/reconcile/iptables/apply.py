@@ -11,8 +11,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from functools import partial
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message, text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
     LockError,
     NetfilterError,
@@ -48,6 +49,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.ex
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import same_chain
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Summarized
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
 
@@ -104,12 +106,11 @@ class PlannedChange(NamedTuple):
         return tables
 
 
-_Summary = TypeVar("_Summary")
 
 
-def apply_all(changes: Sequence[PlannedChange], verify: bool, timer: PhaseTimer, summarize: Callable[[], _Summary],
-              only_as_planned: bool, warnings: list[str],
-              undos: list[Undo]) -> tuple[_Summary, list[Dump | None]]:
+def apply_all(changes: Sequence[PlannedChange], verify: bool, timer: PhaseTimer, summarize: Callable[[], Summarized],
+              only_as_planned: bool, warnings: list[Message],
+              undos: list[Undo]) -> tuple[Summarized, list[Dump | None]]:
     """Write the plans of all families. Raises ``NetfilterError`` if one fails.
 
     ``only_as_planned``: fail if the node changed since it was read, instead of planning again. ``warnings`` receives
@@ -192,7 +193,7 @@ def _expected_save(change: PlannedChange, background: Executor) -> Future[Expect
     return background.submit(ExpectedSave, current.dump.tables, change.plan)
 
 
-def _verify(change: PlannedChange, expected: Future[ExpectedSave] | None, warnings: list[str]) -> Dump | None:
+def _verify(change: PlannedChange, expected: Future[ExpectedSave] | None, warnings: list[Message]) -> Dump | None:
     """Read the node again. Raise ``NetfilterError`` if it does not have the desired state.
 
     Only a warning: another program has inserted rules above our jumps. Returns the new rules if all of them were read.
@@ -279,9 +280,9 @@ def undo_change(change: PlannedChange, notes: list[str]) -> list[str]:
     sets = undo_sets(change.sets, _read_sets(change))
     _write_sets(state, sets, frozenset())
     back = undo(change.plan, tool.save(tables).tables)
-    notes += back.warnings
     referenced = {one.name for one in sets}
-    sets = keep_referenced_sets(sets, back, notes)
+    sets = keep_referenced_sets(sets, back, back.warnings)
+    notes += map(text_of, back.warnings)
     referenced -= {one.name for one in sets}
     unknown = [one.name for one in change.sets if one.before and one.before.unreadable and one.after]
     notes += [f"Set {name} could not be read before the run, so it keeps its new members" for name in unknown]

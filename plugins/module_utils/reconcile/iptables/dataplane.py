@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
@@ -24,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import same_chain
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import FamilyState, PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import summarize_differences
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import IptablesPlan
@@ -41,7 +43,7 @@ class IptablesDataplane(NamedTuple):
     #: Find other software on this node that manages the same rules. The run refuses to write beside it.
     other_programs: Callable[[], Sequence[OtherProgram]]
     #: Warnings for the user. Calls of ``desired`` and ``absent`` may add some.
-    warnings: Sequence[str]
+    warnings: Sequence[Message]
     #: Select the flows that become stale when the current tables change to the desired state.
     stale_flows: Callable[[Tables, DesiredState], list[FlowSelector]] = lambda _current, _desired: []
     #: Return readable titles for removed chains (name to rules) whose names are hashes.
@@ -55,7 +57,7 @@ class IptablesDataplane(NamedTuple):
     #: The addresses of the node, for rules that were saved on another machine.
     node_addresses: Sequence[str] = ()
     #: Summarise the differences by name.
-    differences: Callable[[Sequence[PlannedChange]], dict[str, Any]] = partial(
+    differences: Callable[[Sequence[PlannedChange]], Differences] = partial(
         summarize_differences, titles=lambda _removals: {})
     #: Tables with rules for the same purpose. They are removed when the desired state is complete.
     replaces: Dataplane | None = None

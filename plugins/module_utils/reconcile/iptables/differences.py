@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import summarize_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, summarize_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import PlannedChange
 
 _counter = re.compile(r"-m nfacct --nfacct-name +\S+ ")
@@ -39,7 +39,7 @@ def chain_owner(change: RuleChange) -> Iterator[tuple[str, Sequence[str], Sequen
 
 
 def summarize_differences(changes: Sequence[PlannedChange], titles: Titles,
-                          owners: Owners = chain_owner) -> dict[str, Any]:
+                          owners: Owners = chain_owner) -> Differences:
     """Return number and names of what is missing, changed and left over."""
     return summarize_kinds(entry for change in changes for entry in _by_name(change, titles, owners))
 

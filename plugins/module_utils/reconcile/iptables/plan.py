@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import SaveFormatError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX, CurrentRules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
@@ -25,7 +26,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary, Summarized
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import (
     FamilyState,
@@ -48,7 +50,7 @@ class IptablesPlan:
     name = "iptables"
 
     def __init__(self, states: Sequence[FamilyState], dataplane: IptablesDataplane, context: RunContext) -> None:
-        self._dataplane = dataplane
+        self._dataplane, self._warnings = dataplane, context.warnings
         self._node, self._options, self._timer = context.node, context.options, context.timer
         with self._timer.phase("plan"):
             #: The plan for each family.
@@ -80,7 +82,7 @@ class IptablesPlan:
         return [entry for change in self.changes if change
                 for entry in _diff(change, self._dataplane, self._options.diff_limit)]
 
-    def differences(self) -> dict[str, Any]:
+    def differences(self) -> Differences:
         """Return the changes by name, as in the module's result."""
         return self._dataplane.differences(self.changes)
 
@@ -137,11 +139,12 @@ class IptablesPlan:
             tool = one.state.current.tool
             node.assume_rules(self._node.tools(tool.family), tool.backend, one.tables_after)
 
-    def apply(self, summarize: Callable[[], dict[str, Any]], warnings: list[str], undos: list[Undo]) -> dict[str, Any]:
+    def apply(self, summarize: Callable[[], Summarized], undos: list[Undo]) -> Summarized:
         """Write the plan and verify it. Return the result of ``summarize``."""
         written = [change for change in self.changes if change]
         result, dumps = apply_all(written, self._options.verify, self._timer, summarize,
-                                  only_as_planned=self._options.expect_plan is not None, warnings=warnings, undos=undos)
+                                  only_as_planned=self._options.expect_plan is not None, warnings=self._warnings,
+                                  undos=undos)
         rules = [one.state.current for one in self.changes if not one]
         rules += [one.state.current._replace(dump=dump) for one, dump in zip(written, dumps) if dump is not None]
         self.rules = rules if len(rules) == len(self.changes) else None
@@ -154,7 +157,7 @@ def rules_digests(current: Sequence[CurrentRules]) -> dict[str, str]:
             for one in current}
 
 
-def _plan(state: FamilyState, warnings: list[str]) -> PlannedChange:
+def _plan(state: FamilyState, warnings: list[Message]) -> PlannedChange:
     plan = plan_family(state.current.dump.tables, state.desired)
     warnings += plan.warnings
     warnings += [f"set {name} cannot be read and will be replaced: {found.unreadable}"

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram
@@ -24,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.s
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.apply import TableTool
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.plan import NftablesPlan, TableState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import KnownAddresses
@@ -42,7 +44,7 @@ class NftablesDataplane(NamedTuple):
     #: Find other software on this node that manages the same table. The run refuses to write beside it.
     other_programs: Callable[[], Sequence[OtherProgram]]
     #: Warnings for the user. Calls of ``desired`` may add some.
-    warnings: Sequence[str]
+    warnings: Sequence[Message]
     #: Select the flows of a family that become stale when the current table changes to the desired one.
     stale_flows: Callable[[str, NftTable | None, NftTable | None], list[FlowSelector]] = (
         lambda _family, _current, _desired: [])
@@ -53,7 +55,7 @@ class NftablesDataplane(NamedTuple):
     #: The addresses of the node, for rules that were saved on another machine.
     node_addresses: Sequence[str] = ()
     #: Add their cause to the differences by name, given the plan of each family.
-    explain: Callable[[dict[str, Any], Mapping[str, TablePlan]], dict[str, Any]] = lambda kinds, _plans: kinds
+    explain: Callable[[Differences, Mapping[str, TablePlan]], Differences] = lambda kinds, _plans: kinds
 
     def render(self, families: Sequence[str]) -> dict[str, Any]:
         """Return the desired state as text."""

@@ -27,8 +27,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.s
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import summarize_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary, Summarized
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, summarize_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.apply import TableTool
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
@@ -79,7 +79,7 @@ class NftablesPlan:
         return [entry for tool, plan in self._plans for entry in table_diff(
             plan, tool.label, self._dataplane.owner_of, self._options.diff_limit)]
 
-    def differences(self) -> dict[str, Any]:
+    def differences(self) -> Differences:
         """Return the changes by name, as in the module's result."""
         kinds = summarize_kinds((change.owner, change.removed, change.added) for _tool, plan in self._plans
                                 for change in owned_changes(plan, self._dataplane.owner_of))
@@ -137,7 +137,7 @@ class NftablesPlan:
         generation = current_generation()
         return generation if all(one.tool.is_untouched(generation) for one in self._states) else None
 
-    def apply(self, summarize: Callable[[], dict[str, Any]], _warnings: list[str], undos: list[Undo]) -> dict[str, Any]:
+    def apply(self, summarize: Callable[[], Summarized], undos: list[Undo]) -> Summarized:
         """Write each table in one transaction and verify it. Return the result of ``summarize``."""
         plans = [(tool, plan) for tool, plan in self._plans if plan]
         with self._timer.phase("apply"):

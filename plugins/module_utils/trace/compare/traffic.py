@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypedDict
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import (
@@ -82,6 +82,18 @@ class RulesChange(NamedTuple):
     addresses: KnownAddresses = KnownAddresses()
 
 
+class TrafficEffects(TypedDict):
+    """The field ``traffic`` of a result."""
+
+    count: int
+    complete: bool
+    #: Why the comparison is not complete.
+    unfinished: str
+    #: The number of changes by effect.
+    effects: dict[str, int]
+    changes: list[dict[str, Any]]
+
+
 class _Row(NamedTuple):
     """Connections to one destination that change in the same way."""
 
@@ -113,7 +125,7 @@ class _Comparison:
 
 
 def traffic_of(changes: Iterable[RulesChange], service_of: Callable[[str], str], limit: int = MOST_DESTINATIONS,
-               budget: Budget | None = None) -> dict[str, Any]:
+               budget: Budget | None = None) -> TrafficEffects:
     """Return the field. If the comparison cannot be finished, it has the changes that were found, and the reason.
 
     ``service_of`` returns the service that a rule names; empty if it names none. ``limit``: how many destinations are

@@ -11,8 +11,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import with_findings
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import Notice
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import PROXY_SILENT
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import OTHER_PROGRAM
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, format_audit, read_audit
 
 NOW = datetime(2026, 12, 17, 3, 0, tzinfo=timezone.utc)
@@ -79,8 +81,9 @@ def test_nodes_with_other_versions_or_warnings(tmp_path: Path) -> None:
 
 
 def test_a_running_kube_proxy_is_no_warning_for_each_node(tmp_path: Path) -> None:
-    warnings = [Notice("proxy-silent", "kube-proxy does not answer"), Notice("other-program", "any text")]
-    result = with_findings("kube_nat_chains", {}, warnings)
+    silent = PROXY_SILENT.message("kube-proxy does not answer")
+    done = RunResult(warnings=[silent, silent._replace(code=OTHER_PROGRAM, evidence="any text")])
+    result = done.to_json(findings_of("kube_nat_chains", done))
     assert audit(tmp_path, n1=result, n2=result).warnings == {"kube-proxy does not answer": ["n1", "n2"]}
 
 

@@ -1,0 +1,85 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The result of a run as a typed value, and its conversion to what a module returns."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, Message, text_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import join_port
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import DataplanePlan, PlanSummary
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import TrafficEffects
+
+
+class RunResult(NamedTuple):
+    """What a run or an audit of one module has found and done. None stands for a part that it does not have."""
+
+    summary: PlanSummary | None = None
+    diff: Sequence[dict[str, str]] = ()
+    #: Which flows are stale, and how many such flows the node had.
+    stale_flows: Sequence[FlowSelector] = ()
+    flow_count: int = 0
+    #: Seconds by phase. The run's timer keeps adding to them.
+    timings: Mapping[str, float] | None = None
+    differences: Differences | None = None
+    traffic: TrafficEffects | None = None
+    rendered: Mapping[str, Any] | None = None
+    gathered: Mapping[str, Any] | None = None
+    #: Value and source of each detected option.
+    detected: Mapping[str, Mapping[str, Any]] | None = None
+    option_changes: Sequence[Mapping[str, Any]] | None = None
+    review: Mapping[str, Any] | None = None
+    #: Whether the last-applied configuration changes.
+    remembered: bool | None = None
+    #: Why there was nothing to compare.
+    not_compared: Message = ""
+    warnings: Sequence[Message] = ()
+    #: The plan, and that for the other dataplane if the run has looked at it. Empty if nothing was planned.
+    plans: Sequence[DataplanePlan] = ()
+    #: Only in audits: why the comparison failed.
+    error: str = ""
+    #: Only in audits: the names whose differences changes of the cluster could explain.
+    not_judged: Sequence[str] | None = None
+    #: Only in audits: when ``collect`` read the node, in seconds since 1970.
+    collected: float | None = None
+
+    @property
+    def changed(self) -> bool:
+        """Whether rules, sets, flows or the last-applied configuration change."""
+        return bool((self.summary and self.summary.changed) or self.flow_count or self.remembered)
+
+    @property
+    def counts(self) -> dict[str, dict[str, int]]:
+        """The number of added, changed and removed chains, rules, members of sets and flows."""
+        return {**(self.summary or PlanSummary()).counts,
+                "flows": {"added": 0, "changed": 0, "removed": self.flow_count}}
+
+    def to_json(self, findings: Iterable[Finding] | None = None) -> dict[str, Any]:
+        """Return the result as the modules document it, without the warnings."""
+        fields: dict[str, Any] = {
+            "changed": self.changed, "timings": self.timings, "rendered": self.rendered, "gathered": self.gathered,
+            "differences": self.differences and self.differences.to_json(), "traffic": self.traffic,
+            "detected": self.detected, "option_changes": self.option_changes, "review": self.review,
+            "remembered": self.remembered, "not_compared": text_of(self.not_compared) or None,
+            "not_judged": self.not_judged, "collected": self.collected}
+        if self.summary:
+            fields.update(diff=self.diff, notes=list(self.summary.notes), plan=self.counts,
+                          plan_sha256=self.summary.sha256, stale_flows=describe_flows(self.stale_flows))
+        if self.error:
+            fields.update(failed=True, msg=self.error)
+        if findings is not None:
+            fields["findings"] = [finding.to_json() for finding in findings]
+        return {key: value for key, value in fields.items() if value is not None}
+
+
+def describe_flows(selectors: Iterable[FlowSelector]) -> list[dict[str, Any]]:
+    """Return the field ``stale_flows``."""
+    return [{"family": selector.family, "protocol": selector.protocol_name, "destinations": sorted(selector.addresses),
+             "port": selector.port, "service": selector.service, "reason": selector.reason,
+             "kept_endpoints": sorted(join_port(ip, port) if port else ip for ip, port in selector.keep)}
+            for selector in selectors]
