@@ -14,8 +14,8 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_state
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import delivery
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.flows import capacity_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks import delivery
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.conntrack_table import capacity_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState

@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison imp
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_MISSING
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, missing_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose, sysctl_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose, node_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
@@ -67,7 +67,7 @@ def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Fin
         # The node agrees that there are no endpoints.
         result, diagnosis = comparison._replace(params={**params, "allow_empty": True}).audit(node)
         return result, diagnosis()
-    findings = list(sysctl_findings(node))
+    findings = node_findings(audit_context(params, (), node, PROXY_CHAINS))
     if ports:
         cluster = read_cluster(objects or (), list(PROXY_VERSIONS.values())[-1])
         findings += _missing_services(cluster, ports)

@@ -9,6 +9,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import missing_parts, read_all_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import drop_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable, short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
@@ -111,9 +113,19 @@ def trace_state(node: NodeState, params: Mapping[str, Any]) -> dict[str, Any]:
     exchanges = connect(rules, first, from_node, all_steps=True)
     if len(exchanges) > _MOST_ENDS:
         raise TraceLimitError(f"{_MOST_ENDS} ends")
-    endings = [Ending.of(rules, one, packets) for one in exchanges]
+    causes = [None if exchange.works else drop_of(exchange) for exchange in exchanges]
+    endings = [Ending.of(rules, exchange, packets, cause.evidence if cause else "")
+               for exchange, cause in zip(exchanges, causes)]
     return {"changed": False, "notes": notes, "summary": list(map(printable, trace_summary(rules, endings))),
-            "tree": trace_tree(rules, endings), "ends": [end_data(rules, one) for one in exchanges]}
+            "tree": trace_tree(rules, endings),
+            "ends": [{**end_data(rules, exchange), "cause": cause and _cause_data(cause)}
+                     for exchange, cause in zip(exchanges, causes)]}
+
+
+def _cause_data(cause: Cause) -> dict[str, str]:
+    return {"code": cause.code.name, "text": cause.evidence, "fix": cause.code.fix,
+            "table": cause.step.table if cause.step else "", "chain": cause.step.chain if cause.step else "",
+            "direction": "reply" if cause.in_reply else "request"}
 
 
 def _in_existing_flow(rules: RuleSet, packets: Packets) -> Branch:

@@ -1,164 +1,72 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides whether a traced connection is a failure, and whether somebody may have intended it."""
+"""What a traced connection is meant to do, according to its Service."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import NODE_ITSELF, OTHER_NODES, OUTSIDE
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import (
-    CLUSTER_IP,
-    EXTERNAL_IP,
-    NODE_PORT,
-    OTHER_HOST,
-    REMOTE_POD,
-    Delivery,
-    NodeView,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange, place_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import UNROUTABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import as_sent
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Packets, Step
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect, subtract
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
-    ACCEPT,
-    DNAT,
-    GOTO,
-    MARK,
-    NOTRACK,
-    RETURN,
-    SNAT,
-    UNKNOWN,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, LOAD_BALANCER_IP
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, intersect
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, number_range
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.causes import BLOCKED, UNTRACKED_CODE, cause_of
 
-#: Chains and tables of programs that enforce NetworkPolicies. Chains with _policy_ are those of firewalld.
-_POLICY_CHAIN = re.compile(r"cali-|KUBE-(?:POD-FW|NWPLCY|ROUTER)|WEAVE-NPC|CILIUM|AZURE-NPM|ANTREA-POL|MULTI-"
-                           r"|(?!.*_policy_).*(?i:policy|netpol)")
-_POLICY_TABLE = re.compile(r"calico|kube-router|network-?polic")
-#: Each pod needs it, so no firewall is meant to block it.
-_API_SERVER = ("default", "kubernetes")
-OLD_RULES = "old-rules"
-
-
-class Problem(NamedTuple):
-    """The code and the text of a finding."""
-
-    code: str
-    text: str
-    #: For a problem that depends on something unknown: the text that it would have if it were certain.
-    if_certain: str = ""
+NO_ENDPOINTS = Code("no-endpoints", NOTE, "no pod serves these services",
+                    "Check the selector of the Service, and whether its pods are ready")
+NO_LOCAL_ENDPOINTS = Code(
+    "no-local-endpoints", NOTE, "only from `explain`: the Service has the traffic policy `Local`, and no endpoint on "
+    "the node", "Use a node that has an endpoint, or set the traffic policy to Cluster")
+RESTRICTED = Code(
+    "restricted", NOTE, "a firewall, a route or `loadBalancerSourceRanges` close node ports, external IPs, or "
+    "endpoints that are not pods", "Allow this traffic, unless that is intended")
 
 
-def is_policy(table: str, chain: str) -> bool:
-    """Return whether a chain belongs to a program that enforces NetworkPolicies."""
-    return bool(_POLICY_CHAIN.match(chain) or _POLICY_TABLE.search(table))
+class Intent(NamedTuple):
+    """A client that connects to a frontend of a service port, as one node sees it."""
+
+    view: NodeView
+    port: ServicePort
+    #: All endpoints of the port. None if they were not read.
+    endpoints: Sequence[Endpoint] | None
+    #: See ``clients.py``, ``frontends.py`` and ``view.py``.
+    client_kind: str
+    frontend_kind: str
+    endpoint_kind: str
+    #: True if kube-proxy's rules in the trace are the current ones. An audit traces the desired ones instead.
+    has_current_rules: bool = False
 
 
-def judge(view: NodeView, delivery: Delivery, client: str, sent: Packets,
-          exchanges: Sequence[Exchange]) -> Problem | None:
-    """Return what is wrong with the connections of a kind of client; None if they are delivered."""
-    problems = [(one, _problem(view, delivery, client, one)) for one in exchanges]
-    failing = [(one.request.branch, problem) for one, problem in problems if problem]
-    if not failing:
-        return None
-    if len(failing) == len(exchanges):
-        # If one of the ways may be intended, the failure may be.
-        return min((problem for _branch, problem in failing), key=lambda one: CODES[one.code][0] == BROKEN)
-    for branch, problem in failing:
-        if not branch.assumptions and as_sent(branch, sent).entered == sent:
-            return problem._replace(text=f"at random, {problem.text}")
-    branch, problem = failing[0]
-    questions = [text.subject if isinstance(text, Question) else f"`{text}`" for text, _value in branch.assumptions]
-    if problem.code == "diverted" and any(isinstance(text, Question) for text, _value in branch.assumptions):
-        for step in (one for one in branch.all_steps() if one.effect == DNAT):
-            if step.table in view.old_tables:
-                return Problem(OLD_RULES, f"{view.old_tables[step.table][1]}. They lead to other endpoints, and the "
-                                          "kernel does not tell whether they come first")
-            return Problem("competing-nat", f"table {one_line(step.table)} translates services otherwise (DNAT), with "
-                           "the priority of kube-proxy's rules. The kernel does not tell which come first")
-    if CODES[problem.code][0] != BROKEN or not (questions or view.rules.routing):
-        return None
-    return Problem("uncertain", f"depending on {' and '.join(questions[:2]) or 'port and interface'}, {problem.text}",
-                   problem.text)
+def endpoint_of(packets: Packets, endpoints: Iterable[Endpoint]) -> Endpoint | None:
+    """Return the endpoint that packets are addressed to."""
+    return next((endpoint for endpoint in endpoints if network_ranges(endpoint.ip) == packets.destination
+                 and number_range(endpoint.target.rpartition(":")[2]) == packets.destination_port), None)
 
 
-def failure_of(exchange: Exchange, may_be_intended: bool = False) -> Problem:
-    """Return the problem of a connection that does not work."""
-    cause = cause_of(exchange)
-    if exchange.last.verdict == UNKNOWN:
-        return Problem("uncertain", cause.text)
-    if cause.code == BLOCKED and is_policy(cause.step.table, cause.step.chain):
-        return Problem("network-policy", "network policies deny some clients")
-    if may_be_intended and cause.code in (BLOCKED, UNROUTABLE):
-        return Problem("restricted", cause.text)
-    return Problem(cause.code, cause.text)
+def usable_endpoints(endpoints: Iterable[Endpoint]) -> list[Endpoint]:
+    """Return the endpoints to which kube-proxy can send new connections."""
+    return [endpoint for endpoint in endpoints if endpoint.ready or (endpoint.serving and endpoint.terminating)]
 
 
-def _problem(view: NodeView, delivery: Delivery, client: str, exchange: Exchange) -> Problem | None:
-    branch = exchange.request.branch
-    foreign = [step for step in branch.all_steps() if step.position and not view.is_own(step.table, step.chain)]
-    problem = _wrong_destination(view, delivery, client, exchange, foreign)
-    if problem:
-        return problem
-    if not exchange.works:
-        if exchange.deciding_step.effect == UNROUTABLE and client == NODE_ITSELF and not branch.original:
-            return failure_of(exchange, delivery.frontend_kind != CLUSTER_IP or view.family != IPV4)
-        return failure_of(exchange, client == OUTSIDE or (
-            delivery.frontend_kind != CLUSTER_IP and client != OTHER_NODES) or (
-            delivery.endpoint_kind == OTHER_HOST and delivery.port.key[:2] != _API_SERVER))
-    if client == OUTSIDE and delivery.endpoint_kind == REMOTE_POD and branch.original and not branch.new_source:
-        for step in reversed(foreign):
-            if step.effect == MARK or _ends_nat(view, step):
-                return Problem("unmasqueraded", "replies bypass this node, because requests are not masqueraded after "
-                                                + place_of(step))
-    return _foreign_source(view, branch, foreign)
-
-
-def _wrong_destination(view: NodeView, delivery: Delivery, client: str, exchange: Exchange,
-                       foreign: Sequence[Step]) -> Problem | None:
-    """Return a problem if a rule of another program keeps the request from its endpoint."""
-    branch, rules = exchange.request.branch, view.rules
-    address, port = branch.packets.destination, branch.packets.destination_port
-    is_local = not subtract(address, rules.local)
-    for step in foreign:
-        if step.effect == DNAT and not any(
-                (network_ranges(one.ip), number_range(one.target.rpartition(":")[2])) == (address, port)
-                for one in view.cluster.endpoints[view.family][delivery.port.key]):
-            # Local proxies take over cluster IPs, and some load balancers use host ports.
-            intended = is_local or delivery.frontend_kind == EXTERNAL_IP
-            return Problem("redirected" if intended else "diverted", f"requests are diverted by {place_of(step)}")
-        # A node-local DNS cache has the cluster IP as an address of the node.
-        if branch.original or client == OTHER_NODES or (is_local and delivery.frontend_kind != NODE_PORT):
-            continue
-        if step.effect == NOTRACK and not branch.is_tracked:
-            return Problem(UNTRACKED_CODE, f"requests are untracked, so not translated, because of {place_of(step)}")
-        if step.hook != "POSTROUTING" and _ends_nat(view, step):
-            return Problem("diverted" if delivery.frontend_kind == CLUSTER_IP else "restricted",
-                           f"requests are not translated because of {place_of(step)}")
-    return None
-
-
-def _ends_nat(view: NodeView, step: Step) -> bool:
-    """Return whether a rule keeps packets from kube-proxy's chains in the same table."""
-    return view.is_own(step.table, "KUBE-POSTROUTING") and (
-        step.effect == ACCEPT or (step.effect in (RETURN, GOTO) and step.chain == step.hook))
-
-
-def _foreign_source(view: NodeView, branch: Branch, foreign: Sequence[Step]) -> Problem | None:
-    """Return a problem if replies go to an address that the node does not have. The network may route it here."""
-    for step in foreign:
-        if step.effect == SNAT and view.rules.routing and not intersect(branch.packets.source, view.rules.local):
-            return Problem("uncertain", "replies may not come back, because requests get a source that the node does "
-                                        f"not have from {place_of(step)}")
+def refusal(intent: Intent, source: Ranges) -> Cause | None:
+    """Return why the Service itself refuses connections from a source on this node; None if it does not."""
+    view, port = intent.view, intent.port
+    usable = usable_endpoints(intent.endpoints or ())
+    if intent.endpoints is not None and not usable:
+        return Cause(NO_ENDPOINTS, "the Service has no ready endpoint")
+    allowed = [network.text for network in port.load_balancer_source_ranges]
+    if intent.frontend_kind == LOAD_BALANCER_IP and allowed and not intersect(view.addresses(allowed), source):
+        return Cause(RESTRICTED, f"the Service accepts only the sources {', '.join(allowed)}",
+                     fix="Add the source to spec.loadBalancerSourceRanges")
+    policy, is_local = (("internalTrafficPolicy", port.internal_policy_local) if intent.frontend_kind == CLUSTER_IP
+                        else ("externalTrafficPolicy", port.external_policy_local))
+    if is_local and usable and all(endpoint.node_name != view.node_name for endpoint in usable):
+        return Cause(NO_LOCAL_ENDPOINTS, f"the Service has {policy} Local, and no ready endpoint on this node",
+                     fix=f"Use a node that has an endpoint, or set spec.{policy} to Cluster")
     return None

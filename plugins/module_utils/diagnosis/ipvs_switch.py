@@ -13,13 +13,17 @@ from collections.abc import Iterator, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import read_all_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import OUTSIDE, PODS, Client, find_clients
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Problem, failure_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED, NO_ROUTE
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import CLUSTER_IP, NodeView, pool_networks
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import NETWORK_POLICY, judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView, pool_networks
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.desired import ipvs_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import cluster_for, options_for
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, NFTABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.findings import (
     Finding,
     NotChecked,
@@ -50,13 +54,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.net
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import connect, sender
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import UNROUTABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, single
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.causes import BLOCKED
 
 
 def check_ipvs_node(params: dict[str, Any], objects: Sequence[Any], context: RunContext,
@@ -75,13 +77,13 @@ def check_ipvs_node(params: dict[str, Any], objects: Sequence[Any], context: Run
         one.contains(parse_address(split_key(key)[1])) for one in excluded)}
     for family in (one for one in context.families() if cluster.ports[one]):
         rules, notes = read_all_rules(node, family)
-        before = IpvsView(rules, cluster, options, False, pools)
+        before = IpvsView(node, rules, cluster, options, IPVS, pools)
         foreign -= {key for port in ipvs_ports(before.services, options, family, "rr") for key in port.servers}
         yield from (NotChecked("firewall", text) for text in notes)
         yield from address_findings(before.services.ports, options, family)
         yield from service_findings(before.services, options, node)
         try:
-            yield from _traffic(before, NodeView(_without_ipvs(before, node), cluster, options, True, pools))
+            yield from _traffic(before, NodeView(node, _without_ipvs(before, node), cluster, options, NFTABLES, pools))
         except NetfilterError as error:
             yield NotChecked("firewall", f"the rules of this node cannot be evaluated: {error}")
     yield from server_findings(params["scheduler"], foreign)
@@ -109,27 +111,27 @@ def _traffic(before: IpvsView, after: NodeView) -> Iterator[Finding]:
         where = port.name, port.key.protocol, number, (before.rules.address_text(address),)
         for client in (None, *clients[PODS], *(clients[OUTSIDE] if delivery.frontend_kind != CLUSTER_IP else ())):
             old, new = (_failure(rules, client, port.key.protocol, address, number) for rules in both)
-            if new and not old and new.code != "network-policy":
-                yield (Finding("route", f"Connections to the {delivery.frontend_kind} fail: {new.text}",
+            if new and not old and new.code != NETWORK_POLICY:
+                yield (Finding("route", f"Connections to the {delivery.frontend_kind} fail: {new.evidence}",
                                "Add a route that covers this address, such as a default route", *where)
-                       if new.code == UNROUTABLE else
-                       Finding("firewall", f"Connections to the {delivery.frontend_kind} fail: {new.text}",
+                       if new.code == NO_ROUTE else
+                       Finding("firewall", f"Connections to the {delivery.frontend_kind} fail: {new.evidence}",
                                "Accept packets with the connection state DNAT there", *where))
             elif old and not new and old.code == BLOCKED:
                 yield Finding("input_rules", f"Connections to the {delivery.frontend_kind} get through, because they "
-                              f"pass FORWARD. Until then, {old.text}", "If that is intended, also drop them in "
+                              f"pass FORWARD. Until then, {old.evidence}", "If that is intended, also drop them in "
                               "PREROUTING of the table raw or mangle. Otherwise accept them now", *where)
     for port in (one for one in before.services.ports if one.health_check_node_port):
         for client in clients[OUTSIDE] if before.node_port_address else ():
             old, new = (_failure(view.rules, client, "tcp", before.node_port_address or 0, port.health_check_node_port)
                         for view in (before, after))
             if new and not old:
-                yield Finding("firewall", f"Connections to the health check node port fail: {new.text}",
+                yield Finding("firewall", f"Connections to the health check node port fail: {new.evidence}",
                               "Accept packets to this port there", port.name, "tcp", port.health_check_node_port)
 
 
-def _failure(rules: RuleSet, client: Client | None, protocol: str, address: int, port: int) -> Problem | None:
+def _failure(rules: RuleSet, client: Client | None, protocol: str, address: int, port: int) -> Cause | None:
     """Return why all connections of a client fail. Without a client, the node itself connects."""
     packets = (client or Client(sender(rules, single(address)), ANY)).packets(protocol, address, port)
     exchanges = connect(rules, Branch(packets), client is None)
-    return None if any(one.works for one in exchanges) else failure_of(exchanges[0])
+    return None if any(one.works for one in exchanges) else judge(exchanges[0])

@@ -11,6 +11,7 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, frontends_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES, owns
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
@@ -18,11 +19,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY, ProxyOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES, PRIMARY, ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.topology import select_endpoints
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6, Table
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     Ranges,
@@ -39,8 +41,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
     network_ranges,
 )
 
-#: Kinds of frontends.
-CLUSTER_IP, NODE_PORT, EXTERNAL_IP = "cluster IP", "node port", "external IP"
 #: Kinds of endpoints. ``OTHER_HOST``: a node's own address, or one outside of the cluster.
 LOCAL_POD, REMOTE_POD, OTHER_HOST = "local pod", "remote pod", "other host"
 
@@ -54,6 +54,13 @@ class Delivery(NamedTuple):
     endpoint_kind: str
     #: Address and port of the frontend, and those of the endpoint.
     values: tuple[int, int, int, int]
+
+
+class OldTable(NamedTuple):
+    """A table with service rules of another mode or iptables backend."""
+
+    text: str
+    in_other_backend: bool = False
 
 
 def plain_port(port: ServicePort) -> ServicePort:
@@ -71,20 +78,25 @@ def pool_networks(objects: Iterable[Any]) -> list[str]:
 class NodeView:
     """A node and its cluster in one address family."""
 
-    def __init__(self, rules: RuleSet, cluster: Cluster, options: ProxyOptions, is_nftables: bool,
-                 pools: Iterable[str], other_backend: Collection[str] = ()) -> None:
-        """``pools``: networks of pods besides those in the Nodes. ``other_backend``: tables that are not compared."""
-        self.rules, self.cluster, self.options, self.is_nftables = rules, cluster, options, is_nftables
-        self.family = rules.family
+    def __init__(self, state: NodeState, rules: RuleSet, cluster: Cluster, options: ProxyOptions, mode: str,
+                 pools: Iterable[str], other_backend: Collection[str] = (), changing: Collection[str] = ()) -> None:
+        """``pools``: networks of pods besides those in the Nodes. ``other_backend``: tables that are not compared.
+
+        ``changing``: the services that have changed while the node was read, as ``namespace/name``.
+        """
+        self.state, self.rules, self.cluster, self.options, self.mode = state, rules, cluster, options, mode
+        self.family, self.node_name, self.is_nftables = rules.family, options.node_name, mode == NFTABLES
+        self._changing = changing
         self.services = service_ports(cluster, options, self.family)
         self.node_addresses = self.addresses(text for node in cluster.nodes.values() for text in node.addresses)
         #: The networks of pods that objects of the cluster name.
         self.assigned = self.addresses([*pools, *(text for node in cluster.nodes.values() for text in node.pod_cidrs)])
         configured = self.addresses(options.cidrs)
         self.pod_networks = union([self.assigned, () if intersect(configured, self.node_addresses) else configured])
-        self._hosts = union([self.node_addresses, rules.local])
+        #: The addresses that are no pods.
+        self.hosts = union([self.node_addresses, rules.local])
         #: The names of kube-proxy's iptables tables in ``rules``, by their kind.
-        self._own_tables = {} if is_nftables else {
+        self._own_tables = {} if self.is_nftables else {
             name.partition(" ")[0]: name for name, table in rules.iptables.items()
             if "KUBE-SERVICES" in table.chains and name not in other_backend}
         self._other_backend = other_backend
@@ -107,19 +119,23 @@ class NodeView:
         """Return whether the audit compares a chain with kube-proxy's desired state."""
         return table == TABLE if self.is_nftables else table in self._owns and self._owns[table](chain)
 
+    def is_changing(self, port: ServicePort) -> bool:
+        """Return whether the service of a port has changed while the node was read."""
+        return "/".join(port.key[:2]) in self._changing
+
     @cached_property
-    def old_tables(self) -> dict[str, tuple[str, str]]:
-        """Code and text of a finding for each table with service rules of another mode or backend."""
+    def old_tables(self) -> dict[str, OldTable]:
+        """The tables with service rules of another mode or backend, by name."""
         found = {}
         for name, table in self.rules.iptables.items():
             chain = next((one for one in table.chains if one.startswith("KUBE-SVC-")), None)
             if chain and not self.is_own(name, chain):
-                code, what = (("old-backend", "the other iptables backend") if name in self._other_backend
-                              else ("old-mode", "iptables mode"))
-                found[name] = code, f"service rules of {what} are left over in table {name}"
+                in_other_backend = name in self._other_backend
+                what = "the other iptables backend" if in_other_backend else "iptables mode"
+                found[name] = OldTable(f"service rules of {what} are left over in table {name}", in_other_backend)
         model = None if self.is_nftables else self.rules.models.get(TABLE)
         if model and model.base_chains and any(map(is_of_service, model.chains)):
-            found[TABLE] = "old-mode", f"service rules of nftables mode are left over in table {TABLE}"
+            found[TABLE] = OldTable(f"service rules of nftables mode are left over in table {TABLE}")
         return found
 
     def is_programmed(self, address: int) -> bool:
@@ -172,20 +188,22 @@ class NodeView:
                 for one in selected.local if only_local else selected.cluster:
                     if one.ready:
                         target = address_number(one.ip)
-                        found.append(Delivery(port, one, kind, self._kind(one, target),
+                        found.append(Delivery(port, one, kind, self.endpoint_kind(one, target),
                                               (address, number, target, int(one.target.rpartition(":")[2]))))
         return found
 
     def frontends(self, port: ServicePort) -> Iterator[tuple[str, int, int]]:
         """Yield kind, address and port of each frontend."""
-        yield CLUSTER_IP, address_number(port.cluster_ip), port.port
-        if port.node_port and self.node_port_address is not None:
-            yield NODE_PORT, self.node_port_address, port.node_port
-        for address in dict.fromkeys(port.external_ips + port.load_balancer_vips):
-            yield EXTERNAL_IP, address_number(address), port.port
+        for kind, address, number in frontends_of(port, self._node_port_texts):
+            yield kind, address_number(address), number
 
-    def _kind(self, endpoint: Endpoint, address: int) -> str:
-        if contains(self._hosts, address) or not (endpoint.node_name or contains(self.pod_networks, address)):
+    @cached_property
+    def _node_port_texts(self) -> list[str]:
+        return [] if self.node_port_address is None else [self.rules.address_text(self.node_port_address)]
+
+    def endpoint_kind(self, endpoint: Endpoint, address: int) -> str:
+        """Return the kind of an endpoint. ``address``: its address as a number."""
+        if contains(self.hosts, address) or not (endpoint.node_name or contains(self.pod_networks, address)):
             return OTHER_HOST
         return LOCAL_POD if endpoint.node_name == self.options.node_name else REMOTE_POD
 

@@ -12,8 +12,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 #: Interfaces that only a certain proxy creates.
-_INTERFACES = {
-    "kube-ipvs0": "kube-proxy in IPVS mode",
+_PROXY_INTERFACES = {"kube-ipvs0": "kube-proxy in IPVS mode"}
+_REPLACEMENT_INTERFACES = {
     "kube-dummy-if": "kube-router",
     "cilium_host": "Cilium",
     "bpfin.cali": "Calico's eBPF dataplane",
@@ -22,8 +22,14 @@ _INTERFACES = {
 
 def other_proxies(node: NodeState) -> list[OtherProgram]:
     """Return the other proxies in this network namespace."""
-    proxies = node.programs(PROXY_PROGRAMS)
+    return [*node.programs(PROXY_PROGRAMS), *_by_interface(node, _PROXY_INTERFACES), *replacing_proxies(node)]
+
+
+def replacing_proxies(node: NodeState) -> list[OtherProgram]:
+    """Return the proxies that are not kube-proxy."""
+    return _by_interface(node, _REPLACEMENT_INTERFACES)
+
+
+def _by_interface(node: NodeState, names: dict[str, str]) -> list[OtherProgram]:
     existing = node.interfaces()
-    proxies += [OtherProgram(name, f"interface {interface}") for interface, name in _INTERFACES.items()
-                if interface in existing]
-    return proxies
+    return [OtherProgram(name, f"interface {interface}") for interface, name in names.items() if interface in existing]

@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.pod_routes import ROUTING_RULE
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, SNAT
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.causes import ROUTING_RULE_FIX
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import (
     FAILS,
     UNKNOWN,
@@ -47,7 +47,7 @@ def unusual_route(question: Question, node: str, state: NodeState, pod: str, own
     else:
         return None
     if overridden := routing.overriding_rule(network_ranges(pod)):
-        return Problem(UNKNOWN, node, overridden, ROUTING_RULE_FIX)
+        return Problem(UNKNOWN, node, overridden, ROUTING_RULE.fix)
     return Problem(UNKNOWN, node, text, "Check the network plugin on this node, which should set the route")
 
 

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from ipaddress import ip_address, ip_network
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import is_policy
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import _POLICY_CHAIN, _POLICY_TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.balancer import IPVS_TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
@@ -93,7 +93,7 @@ def _stopped(question: Question, hop: Hop) -> Problem:
     problem, step = problem_of(hop), last_step(hop.end, DROP, REJECT)
     if not step:
         return problem
-    if is_policy(step["table"], step["chain"]):
+    if _POLICY_TABLE.search(step["table"]) or _POLICY_CHAIN.match(step["chain"]):
         return problem._replace(text=f"a network policy stops the {problem.direction}",
                                 fix="If this is not intended, allow the connection in a NetworkPolicy")
     if not last_step(hop.end, DNAT) and _is_of_proxy(step):

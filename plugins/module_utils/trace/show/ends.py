@@ -38,7 +38,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, UNKNOWN
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.causes import FIXES, cause_of
 
 #: Shares are compared for at most this many kinds of packets.
 _MAX_SAMPLES = 200
@@ -57,11 +56,12 @@ class Ending(NamedTuple):
     text: str
 
     @classmethod
-    def of(cls, host: Host, exchange: Exchange, sent: Packets) -> Ending:
-        """Describe an exchange that has begun with some of the packets ``sent``."""
+    def of(cls, host: Host, exchange: Exchange, sent: Packets, cause: str) -> Ending:
+        """Describe an exchange that has begun with some of the packets ``sent``. ``cause``: why it does not work."""
         branch = exchange.request.branch
         packets = sent if branch.request else as_sent(branch, sent).entered
-        return cls(exchange, PacketClass(packets, frozenset(branch.assumptions)), branch.share, _text(host, exchange))
+        return cls(exchange, PacketClass(packets, frozenset(branch.assumptions)), branch.share,
+                   _text(host, exchange, cause))
 
 
 def trace_summary(host: Host, endings: Sequence[Ending]) -> list[str]:
@@ -124,7 +124,7 @@ def _result(end: End) -> str:
     return result_of(Outcome(end.verdict, end.branch.packets.destination if first.original else ()))
 
 
-def _text(host: Host, exchange: Exchange) -> str:
+def _text(host: Host, exchange: Exchange, cause: str) -> str:
     end = exchange.request
     branch, result, route = end.branch, _result(end), end.branch.route
     if end.verdict != ACCEPT:
@@ -138,12 +138,12 @@ def _text(host: Host, exchange: Exchange) -> str:
         text = f"not translated, sent on to {place}" + (f" via {route.gateway}" if route and route.gateway else "")
     new_source = (branch.request or branch).new_source
     text += f", masqueraded as {new_source}" if new_source else ", source address kept"
-    return text if exchange.works else f"{text}, but {cause_of(exchange).text}"
+    return text if exchange.works else f"{text}, but {cause}"
 
 
 def end_data(host: Host, exchange: Exchange) -> dict[str, Any]:
-    """Return one of the ``ends`` of the module ``packet_trace``."""
-    end, cause = exchange.request, None if exchange.works else cause_of(exchange)
+    """Return one of the ``ends`` of the module ``packet_trace``, without its ``cause``."""
+    end = exchange.request
     branch, packets, arrives = end.branch, end.branch.packets, end.verdict == ACCEPT
     source, destination = ("" if only(one) is None else host.address_text(one[0])
                            for one in (packets.source, packets.destination))
@@ -156,8 +156,5 @@ def end_data(host: Host, exchange: Exchange) -> dict[str, Any]:
             "gateway": branch.route.gateway if branch.route else "",
             "masqueraded": bool((branch.request or branch).new_source), "mark": branch.mark,
             "assumptions": [{"condition": str(text), "matches": matches} for text, matches in branch.assumptions],
-            "cause": cause and {"code": cause.code, "text": cause.text, "fix": FIXES[cause.code],
-                                "table": cause.step.table, "chain": cause.step.chain,
-                                "direction": "reply" if len(exchange.later) == 1 else "request"},
             "steps": [step._asdict() for step in branch.all_steps()],
             "reply_steps": [step._asdict() for one in exchange.later[:1] for step in one.branch.all_steps()]}

@@ -4,7 +4,7 @@
 """Checks whether connections to each frontend and endpoint get through a node.
 
 One trace stands for all deliveries of the same kind that no foreign rule and no route on its way can tell from it. So a
-node needs a few traces, however many services the cluster has.
+node needs a few traces, however many services the cluster has. The codes are those of the judge.
 """
 
 from __future__ import annotations
@@ -12,6 +12,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, UNCERTAIN, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import (
     NODE_ITSELF,
     OTHER_NODES,
@@ -20,17 +22,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients im
     Client,
     find_clients,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES, finding
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Problem, judge
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import (
-    CLUSTER_IP,
-    LOCAL_POD,
-    Delivery,
-    NodeView,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import connect, sender
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Observer
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED, Intent
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import NETWORK_POLICY, conditional, judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import LOCAL_POD, Delivery, NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange, connect, sender
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import as_sent
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Observer, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     ANY,
     Ranges,
@@ -44,18 +43,28 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 #: How many deliveries are traced at most, in each address family.
 MOST_TRACED = 1000
 
+
+class _Problem(NamedTuple):
+    """What the connections with the same finding have in common."""
+
+    code: Code
+    text: str
+    #: For a problem that depends on something unknown: the text that it would have if it were certain.
+    if_certain: str = ""
+
+
 #: For each problem, the kinds of clients and the service ports that have it.
-_Problems = dict[Problem, tuple[dict[str, None], set[str]]]
+_Problems = dict[_Problem, tuple[dict[str, None], set[str]]]
 
 
 class _Result(NamedTuple):
     """The problems of a delivery by kind of client, and the ``values`` of all deliveries that have the same."""
 
-    problems: dict[str, Problem]
+    problems: dict[str, _Problem]
     values: list[Ranges]
 
 
-def delivery_findings(view: NodeView) -> Iterator[Finding]:
+def _of_family(view: NodeView) -> Iterator[Finding]:
     """Yield one finding for each cause. Raises ``NetfilterError``."""
     clients = find_clients(view)
     known: dict[object, list[_Result]] = {}
@@ -72,7 +81,7 @@ def delivery_findings(view: NodeView) -> Iterator[Finding]:
                 traced += 1
                 result = _trace(view, delivery, clients)
                 results.append(result)
-        found = result.problems if result else {"": Problem("not-diagnosed", (
+        found = result.problems if result else {"": _Problem(NOT_DIAGNOSED, (
             f"delivery is not checked, because other rules make more than {MOST_TRACED} distinctions"))}
         if found and view.is_programmed(delivery.values[2]):
             for client, problem in found.items():
@@ -84,14 +93,14 @@ def delivery_findings(view: NodeView) -> Iterator[Finding]:
 
 def _findings(problems: _Problems) -> Iterator[Finding]:
     """Yield the findings. A cause that certainly breaks some connections is not also mentioned in a note."""
-    certain = {one.text: one for one in problems if CODES[one.code][0] == BROKEN}
+    certain = {one.text: one for one in problems if one.code.severity == BROKEN}
     for problem in [one for one in problems if certain.get(one.text, one) != one]:
         problems[certain[problem.text]][1].update(problems.pop(problem)[1])
     for problem in [one for one in problems if one.if_certain in certain]:
         del problems[problem]
     for (code, text, _if_certain), (clients, services) in problems.items():
-        who = f"from {' and '.join(sorted(clients))}, " if code == "restricted" else ""
-        yield finding(code, "", who + text, sorted(services))
+        who = f"from {' and '.join(sorted(clients))}, " if code == RESTRICTED else ""
+        yield code.finding(who + text, sorted(services))
 
 
 def _trace(view: NodeView, delivery: Delivery, clients: Mapping[str, Sequence[Client]]) -> _Result:
@@ -104,21 +113,46 @@ def _trace(view: NodeView, delivery: Delivery, clients: Mapping[str, Sequence[Cl
         del samples[OTHER_NODES]
     if rules.local == LOOPBACK[rules.family]:
         del samples[NODE_ITSELF]
-    problems: dict[str, Problem] = {}
+    problems: dict[str, _Problem] = {}
     for kind, sample in samples.items():
+        intent = Intent(view, delivery.port, view.cluster.endpoints[view.family][delivery.port.key], kind,
+                        delivery.frontend_kind, delivery.endpoint_kind)
         # Other nodes have translated the destination already.
         address, port = delivery.values[2:] if kind == OTHER_NODES else delivery.values[:2]
         for client in (one for one in sample if one.address != endpoint or kind == NODE_ITSELF):
             sent = client.packets(delivery.port.key.protocol, address, port)
-            problem = judge(view, delivery, kind, sent,
-                            connect(rules, Branch(sent, observer=observer), kind == NODE_ITSELF))
+            problem = _problem(intent, sent, connect(rules, Branch(sent, observer=observer), kind == NODE_ITSELF))
             if problem is None:
                 problems.pop(kind, None)
                 break
-            if kind not in problems or problems[kind].code == "network-policy":
+            if kind not in problems or problems[kind].code == NETWORK_POLICY:
                 problems[kind] = problem
     observer.comparisons.extend((endpoint, one.address) for one in clients[PODS])
     return _Result(problems, [_equivalent(value, observer) for value in delivery.values])
+
+
+def _problem(intent: Intent, sent: Packets, exchanges: Sequence[Exchange]) -> _Problem | None:
+    """Return what is wrong with all ways of a client's connections together; None if they are delivered."""
+    failing = [(exchange.request.branch, cause) for exchange in exchanges if (cause := judge(exchange, intent))]
+    if not failing:
+        return None
+    if len(failing) == len(exchanges):
+        # If one of the ways may be intended, the failure may be.
+        return _merged(min((cause for _branch, cause in failing), key=lambda cause: cause.code.severity == BROKEN))
+    for branch, cause in failing:
+        if not branch.assumptions and as_sent(branch, sent).entered == sent:
+            return _Problem(cause.code, f"at random, {_merged(cause).text}")
+    branch, cause = failing[0]
+    reported = conditional(cause, branch, intent.view)
+    if reported == cause or not (branch.assumptions or intent.view.rules.routing):
+        return None
+    return _Problem(reported.code, reported.evidence, cause.evidence if reported.code == UNCERTAIN else "")
+
+
+def _merged(cause: Cause) -> _Problem:
+    """Return a problem whose text is the same for all policies, because a cluster can have thousands."""
+    text = "network policies deny some clients" if cause.code == NETWORK_POLICY else cause.evidence
+    return _Problem(cause.code, text)
 
 
 def _equivalent(value: int, observer: Observer) -> Ranges:
@@ -127,3 +161,6 @@ def _equivalent(value: int, observer: Observer) -> Ranges:
     for values in {id(values): values for found, values in observer.comparisons if found == own}.values():
         equivalent = intersect(equivalent, values) if contains(values, value) else subtract(equivalent, values)
     return equivalent
+
+
+CHECK = Check("delivery", of_family=_of_family)

@@ -1,0 +1,36 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The checks of the diagnosis, in the order of their findings."""
+
+from __future__ import annotations
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks import (
+    address_conflicts,
+    conntrack_table,
+    delivery,
+    endpoints,
+    forwarding,
+    old_ipvs,
+    old_tables,
+    pod_routes,
+    proxy_options,
+    reverse_path,
+    tunnels,
+    udp_flows,
+)
+
+CHECKS = (
+    conntrack_table.CHECK,
+    forwarding.CHECK,
+    old_ipvs.CHECK,
+    old_tables.CHECK,
+    endpoints.CHECK,
+    proxy_options.CHECK,
+    delivery.CHECK,
+    pod_routes.CHECK,
+    address_conflicts.CHECK,
+    tunnels.CHECK,
+    reverse_path.CHECK,
+    udp_flows.CHECK,
+)

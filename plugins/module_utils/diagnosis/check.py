@@ -1,0 +1,62 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What a check of the diagnosis provides. The checks are in ``checks/``, and ``all_checks.py`` lists them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from typing import Any, NamedTuple, Union
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets
+
+#: A part of the node state, or one for each address family.
+Need = Union[Part[Any], Mapping[str, Part[Any]]]
+
+
+class Hop(NamedTuple):
+    """What one node does with one way of the connection that ``explain`` follows."""
+
+    intent: Intent
+    exchange: Exchange
+    #: The request as it arrives, or as a process on the node sends it.
+    sent: Packets
+    #: The nodes that have its source when it arrives, and its destination when it leaves. Empty if none has.
+    source_node: str
+    destination_node: str
+    #: The node that gets the request next; empty if the path ends here.
+    next_node: str
+    previous: Hop | None
+
+    @property
+    def view(self) -> NodeView:
+        """The node. Its cluster has all Nodes, but only the service port that is asked about."""
+        return self.intent.view
+
+
+class Check(NamedTuple):
+    """One subject of the diagnosis. It has at least one of the three functions, which may raise any exception."""
+
+    #: Such as ``UDP flows``, for the message that it was not checked.
+    subject: str
+    #: The functions are called only if the node state has these parts.
+    needs: Sequence[Need] = ()
+    #: Checks a node. It gets the mode of kube-proxy, or an empty text. ``explain`` calls it for each node on the path.
+    of_node: Callable[[RunContext, str], Iterable[Finding]] | None = None
+    #: Checks all services of an address family, in an audit.
+    of_family: Callable[[NodeView], Iterable[Finding]] | None = None
+    #: Checks one connection, for ``explain``.
+    of_hop: Callable[[Hop], Iterable[Cause]] | None = None
+    #: Tells whether there is anything to check in a family. If not, the parts are neither read nor missed.
+    applies: Callable[[NodeView], bool] = lambda _view: True
+    #: If True, an audit skips the check on a node that has no route to pods.
+    needs_pod_routes: bool = True
+    #: A finding with one of these codes says more, so it replaces the findings of this check.
+    replaced_by: Sequence[Code] = ()

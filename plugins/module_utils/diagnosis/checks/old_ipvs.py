@@ -1,0 +1,28 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds what IPVS mode has left on a node that now has another mode."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.old_state import (
+    find_old_ipvs,
+    may_have_ipvs,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import MODES
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+
+OLD_IPVS = Code("old-ipvs", WARNING, "virtual servers, the interface, chains or sets of IPVS mode are left over",
+                "Run metal.nodenet.ipvs_cleanup")
+
+
+def _of_node(context: RunContext, mode: str) -> Iterator[Finding]:
+    if mode in MODES and may_have_ipvs(context) and (old := find_old_ipvs(context, mode)):
+        yield OLD_IPVS.finding(f"IPVS mode has left {old.describe()}")
+
+
+CHECK = Check("what IPVS mode has left", of_node=_of_node)

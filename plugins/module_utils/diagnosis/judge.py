@@ -1,0 +1,182 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides why a traced connection fails, and whether somebody may have intended that.
+
+Audit, explain and readiness all use :func:`judge`, so they give one outage the same code.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, UNCERTAIN, UNKNOWN, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import NODE_ITSELF, OTHER_NODES, OUTSIDE
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED, NO_ROUTE, UNTRACKED, drop_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import (
+    CLUSTER_IP,
+    EXTERNAL_KINDS,
+    NODE_PORT,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED, Intent, endpoint_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import (
+    NOT_DELIVERED,
+    REDIRECTED,
+    undelivered,
+    unknown_translation,
+    unmasqueraded,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import OTHER_HOST, REMOTE_POD, NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, DRIFT, NOTE, WARNING, Code
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import rules
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Step
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect, subtract
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question
+
+DIVERTED = Code(
+    "diverted", BROKEN, "a nat rule of another program translates a cluster IP or node port, or ends the chain first",
+    "Delete or restrict the rule. A host port can be left over from a deleted pod")
+UNMASQUERADED = Code(
+    "unmasqueraded", BROKEN, "a rule removes kube-proxy's mark or ends POSTROUTING, so replies bypass the node",
+    "Let packets with kube-proxy's mark reach its rule that masquerades them")
+OLD_RULES = Code(
+    "old-rules", DRIFT, "service rules of another mode or iptables backend are still active, and lead to other "
+    "endpoints", "Delete the old rules, or reboot the node")
+COMPETING_NAT = Code(
+    "competing-nat", WARNING, "two nat chains with the same priority translate differently. The kernel does not show "
+    "their order", "Delete the nat rules that are out of date")
+NETWORK_POLICY = Code(
+    "network-policy", NOTE, "the chains of a NetworkPolicy engine deny the clients that were traced. `explain` checks "
+    "a particular pod", "If this is not intended, allow the connection in a NetworkPolicy")
+
+#: Chains and tables of programs that enforce NetworkPolicies. Chains with _policy_ are those of firewalld.
+_POLICY_CHAIN = re.compile(r"cali-|KUBE-(?:POD-FW|NWPLCY|ROUTER)|WEAVE-NPC|CILIUM|AZURE-NPM|ANTREA-POL|MULTI-"
+                           r"|(?!.*_policy_).*(?i:policy|netpol)")
+_POLICY_TABLE = re.compile(r"calico|kube-router|network-?polic")
+#: Each pod needs it, so no firewall is meant to block it.
+_API_SERVER = ("default", "kubernetes")
+
+
+def judge(exchange: Exchange, intent: Intent | None = None) -> Cause | None:
+    """Return why one way of a connection fails or may fail on a node; None if it passes.
+
+    Without ``intent``, the packets need not be for a Service, and only have to get through.
+    """
+    if intent is None:
+        return _failure(exchange, may_be_intended=False)
+    view, branch, is_current = intent.view, exchange.request.branch, intent.has_current_rules
+    steps = branch.all_steps()
+    foreign = [step for step in steps if step.position and not view.is_own(step.table, step.chain)]
+    return ((unknown_translation(exchange, intent) if is_current else None)
+            or _wrong_destination(branch, intent, steps, foreign)
+            or (undelivered(exchange, intent) if is_current else None)
+            or _failure(exchange, _may_be_intended(exchange, intent))
+            or _kept_source(branch, intent, foreign)
+            or (unmasqueraded(exchange, intent) if is_current else None)
+            or _foreign_source(view, branch, foreign))
+
+
+def conditional(cause: Cause, branch: Branch, view: NodeView) -> Cause:
+    """Return what to report if a cause holds only under the assumptions of its branch, and other ways work."""
+    step = next((step for step in branch.all_steps() if step.effect == rules.DNAT), None)
+    if step and cause.code in (DIVERTED, NOT_DELIVERED) and any(
+            isinstance(condition, Question) for condition, _value in branch.assumptions):
+        is_own = view.is_own(step.table, step.chain)
+        if step.table in view.old_tables or (is_own and view.old_tables):
+            rules_of = "the node has service rules of several modes or backends. Some of them" if is_own else (
+                f"{view.old_tables[step.table].text}. They")
+            return Cause(OLD_RULES, f"{rules_of} lead to other endpoints, and the kernel does not tell whether they "
+                         "come first", step, outcome=cause.outcome)
+        if not is_own:
+            return Cause(COMPETING_NAT, f"table {one_line(step.table)} translates services otherwise (DNAT), with the "
+                         "priority of kube-proxy's rules. The kernel does not tell which come first", step,
+                         outcome=cause.outcome)
+    if cause.code.severity != BROKEN:
+        return cause
+    conditions = [condition.subject if isinstance(condition, Question) else f"`{condition}`"
+                  for condition, _value in branch.assumptions]
+    return cause._replace(code=UNCERTAIN,
+                          text=f"depending on {' and '.join(conditions[:2]) or 'port and interface'}, {cause.text}")
+
+
+def _failure(exchange: Exchange, may_be_intended: bool) -> Cause | None:
+    if exchange.works:
+        return None
+    cause, step = drop_of(exchange), exchange.deciding_step
+    if exchange.last.verdict == rules.UNKNOWN:
+        return cause._replace(code=UNCERTAIN, outcome=UNKNOWN)
+    if cause.code == BLOCKED and (_POLICY_CHAIN.match(step.chain) or _POLICY_TABLE.search(step.table)):
+        return cause._replace(code=NETWORK_POLICY, preposition="",
+                              text=f"a network policy stops the {'reply' if cause.in_reply else 'request'}")
+    if may_be_intended and cause.code in (BLOCKED, NO_ROUTE):
+        return cause._replace(code=RESTRICTED)
+    return cause
+
+
+def _may_be_intended(exchange: Exchange, intent: Intent) -> bool:
+    """Return whether administrators commonly close this kind of connection."""
+    client, is_cluster_ip = intent.client_kind, intent.frontend_kind == CLUSTER_IP
+    if client == NODE_ITSELF and not exchange.works and not exchange.request.branch.original and (
+            drop_of(exchange).code == NO_ROUTE):
+        return not is_cluster_ip or intent.view.family != IPV4
+    return client == OUTSIDE or (not is_cluster_ip and client != OTHER_NODES) or (
+        intent.endpoint_kind == OTHER_HOST and intent.port.key[:2] != _API_SERVER)
+
+
+def _wrong_destination(branch: Branch, intent: Intent, steps: Sequence[Step], foreign: Sequence[Step]) -> Cause | None:
+    """Return a cause if a rule of another program keeps the request from its endpoint."""
+    view, kind = intent.view, intent.frontend_kind
+    is_local = not subtract(branch.packets.destination, view.rules.local)
+    translating = next((step for step in foreign if step.effect == rules.DNAT), None)
+    if translating and intent.endpoints is not None and not endpoint_of(branch.packets, intent.endpoints):
+        # Local proxies take over cluster IPs, and some load balancers use host ports.
+        return Cause(REDIRECTED if is_local or kind in EXTERNAL_KINDS else DIVERTED,
+                     "requests are diverted to an address that is not an endpoint", translating, "by",
+                     UNKNOWN if is_local else FAILS)
+    # A node-local DNS cache has the cluster IP as an address of the node. Other nodes translate their own node ports.
+    if branch.original or intent.client_kind == OTHER_NODES or is_local != (kind == NODE_PORT):
+        return None
+    has_met_services = False
+    for step in steps:
+        has_met_services = has_met_services or (step.target == "KUBE-SERVICES" and _is_nat_of_proxy(view, step))
+        if step.effect == rules.NOTRACK and not branch.is_tracked and step in foreign:
+            return Cause(UNTRACKED, "requests are untracked and not translated", step, "because of")
+        if step.hook != "POSTROUTING" and not has_met_services and _ends_nat(view, step) and step in foreign:
+            return Cause(DIVERTED if kind == CLUSTER_IP else RESTRICTED, "requests are not translated", step,
+                         "because of")
+    return None
+
+
+def _is_nat_of_proxy(view: NodeView, step: Step) -> bool:
+    return view.is_own(step.table, "KUBE-POSTROUTING")
+
+
+def _ends_nat(view: NodeView, step: Step) -> bool:
+    """Return whether a rule keeps packets from kube-proxy's chains in the same table."""
+    return _is_nat_of_proxy(view, step) and (
+        step.effect == rules.ACCEPT or (step.effect in (rules.RETURN, rules.GOTO) and step.chain == step.hook))
+
+
+def _kept_source(branch: Branch, intent: Intent, foreign: Sequence[Step]) -> Cause | None:
+    """Return a cause if a rule of another program keeps a request from outside from being masqueraded."""
+    if intent.client_kind == OUTSIDE and intent.endpoint_kind == REMOTE_POD and branch.original and (
+            not branch.new_source):
+        for step in reversed(foreign):
+            if step.effect == rules.MARK or _ends_nat(intent.view, step):
+                return Cause(UNMASQUERADED, "replies bypass this node, because requests are not masqueraded", step,
+                             "after", in_reply=True)
+    return None
+
+
+def _foreign_source(view: NodeView, branch: Branch, foreign: Sequence[Step]) -> Cause | None:
+    """Return a cause if replies go to an address that the node does not have. The network may route it here."""
+    for step in foreign:
+        if step.effect == rules.SNAT and view.rules.routing and not intersect(branch.packets.source, view.rules.local):
+            return Cause(UNCERTAIN, f"replies go to {branch.new_source}, which is not an address of the node, and may "
+                         "not come back", step, "because of", UNKNOWN, in_reply=True,
+                         fix="Exclude traffic to pods from this rule, unless the address is routed to the node")
+    return None

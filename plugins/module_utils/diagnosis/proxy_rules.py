@@ -1,0 +1,93 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The part of the judge that concerns kube-proxy's own rules. An audit compares these rules instead."""
+
+from __future__ import annotations
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, NOT_DIAGNOSED, UNKNOWN, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import OTHER_NODES, OUTSIDE
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED, drop_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, NODE_PORT
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent, endpoint_of, refusal
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import LOCAL_POD
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, NOTE, Code
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN as UNKNOWN_SEVERITY
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import replacing_proxies
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe import describe_endpoint
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, DROP, REJECT
+
+_REWRITE = "Restart the program that manages these rules, or run metal.nodenet.apply where the collection does"
+NOT_DELIVERED = Code("not-delivered", DRIFT,
+                     "connections to these services fail, because the rules are not the desired ones", _REWRITE)
+NOT_MASQUERADED = Code("not-masqueraded", DRIFT,
+                       "connections keep their source address, because the rules are not the desired ones", _REWRITE)
+OTHER_PROXY = Code("other-proxy", UNKNOWN_SEVERITY,
+                   "the node has Cilium or another proxy, and neither kube-proxy nor its service rules",
+                   "Check services with the tools of that proxy")
+REDIRECTED = Code("redirected", NOTE, "a rule sends requests to the node itself, or takes an external IP",
+                  "Delete the rule, unless it belongs to a proxy or a load balancer")
+
+_CHECK_PROXY = "Check that kube-proxy runs there and reaches the API server. metal.nodenet.verify shows what differs"
+
+
+def unknown_translation(exchange: Exchange, intent: Intent) -> Cause | None:
+    """Return a cause if it is unknown where a request goes, or whether that is an endpoint."""
+    view, branch = intent.view, exchange.request.branch
+    if branch.original and intent.endpoints is None and exchange.works:
+        return Cause(NOT_DIAGNOSED, f"requests go to {_target(exchange, intent)}, but the endpoints of the Service "
+                     "were not read", exchange.last_step(DNAT), outcome=UNKNOWN,
+                     fix="Export the cluster with its EndpointSlices")
+    if branch.original or intent.client_kind == OTHER_NODES:
+        return None
+    text = f"no rule translates the {intent.frontend_kind}, but {{}} can, which is not evaluated"
+    if view.mode == IPVS and view.state.virtual_servers() is None:
+        return Cause(NOT_DIAGNOSED, text.format("IPVS"), outcome=UNKNOWN, fix="Save the output of ipvsadm -Sn")
+    proxies = replacing_proxies(view.state)
+    return Cause(OTHER_PROXY, text.format(proxies[0].name), outcome=UNKNOWN) if proxies else None
+
+
+def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
+    """Return a cause if kube-proxy's rules refuse a request, or do not lead it to an endpoint."""
+    view, branch, kind = intent.view, exchange.request.branch, intent.frontend_kind
+    source = branch.with_original_source().packets.source
+    if not exchange.works:
+        drop, step = drop_of(exchange), exchange.deciding_step
+        if branch.original or intent.client_kind == OTHER_NODES or drop.code != BLOCKED or (
+                step.effect not in (DROP, REJECT) or not view.is_own(step.table, step.chain)):
+            return None
+        refused = refusal(intent, source)
+        return refused._replace(step=step) if refused else drop._replace(code=NOT_DELIVERED, fix=_CHECK_PROXY)
+    is_local = exchange.request.is_local
+    if endpoint_of(branch.packets, intent.endpoints or ()):
+        return None
+    if branch.original:
+        return Cause(NOT_DELIVERED, f"requests go to {_target(exchange, intent)}, which is not an endpoint of the "
+                     "Service", exchange.last_step(DNAT), "because of", UNKNOWN if is_local else FAILS,
+                     fix=_CHECK_PROXY)
+    if not is_local and intersect(branch.packets.destination, view.node_addresses):
+        # The node that has the address translates it.
+        return None
+    if is_local and kind == CLUSTER_IP and view.mode != IPVS:
+        return Cause(REDIRECTED, "the node itself receives requests for the cluster IP", outcome=UNKNOWN,
+                     fix="Check the program that listens there, such as node-local DNS")
+    hint = ". Also check kube-proxy's option nodePortAddresses" if kind == NODE_PORT else ""
+    return refusal(intent, source) or Cause(NOT_DELIVERED, f"no rule translates the {kind}", fix=_CHECK_PROXY + hint)
+
+
+def unmasqueraded(exchange: Exchange, intent: Intent) -> Cause | None:
+    """Return a cause if a request from outside is translated and sent on with its own source."""
+    branch = exchange.request.branch
+    if intent.client_kind != OUTSIDE or intent.endpoint_kind == LOCAL_POD or exchange.request.is_local or (
+            branch.new_source or not branch.original):
+        return None
+    return Cause(NOT_MASQUERADED, "requests are not masqueraded, so replies bypass this node", in_reply=True,
+                 fix="Check kube-proxy's option clusterCIDR. metal.nodenet.verify shows whether its rules differ")
+
+
+def _target(exchange: Exchange, intent: Intent) -> str:
+    packets = exchange.request.branch.packets
+    return describe_endpoint(intent.view.rules, packets.destination, packets.destination_port)

@@ -1,0 +1,43 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Collects the constants of the type ``Code``. Each is defined in the file that reports it."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping
+from functools import cache
+from importlib import import_module
+from pathlib import Path
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Code
+
+_PLUGINS = Path(__file__).parents[1]
+_PACKAGE = __name__.rsplit(".", 2)[0]
+_READINESS = _PLUGINS / "module_utils/diagnosis/readiness"
+_DEFINITION = re.compile(r"^(\w+) = Code\(", re.MULTILINE)
+
+
+def audit_codes() -> Mapping[str, Code]:
+    """Return the codes of audits and of ``explain`` by name."""
+    return {**{name: Code(name, severity, "", fix) for name, (severity, fix) in CODES.items()}, **_codes(False)}
+
+
+def readiness_codes() -> Mapping[str, Code]:
+    """Return the codes of ``nftables_readiness`` by name."""
+    return _codes(True)
+
+
+@cache
+def _codes(of_readiness: bool) -> Mapping[str, Code]:
+    codes: dict[str, Code] = {}
+    for path in sorted(path for path in _PLUGINS.rglob("*.py") if path.is_relative_to(_READINESS) == of_readiness):
+        # Importing all files would take long.
+        for constant in _DEFINITION.findall(path.read_text(encoding="utf-8")):
+            module = import_module(".".join([_PACKAGE, *path.relative_to(_PLUGINS).with_suffix("").parts]))
+            code: Code = getattr(module, constant)
+            if codes.setdefault(code.name, code) is not code:
+                raise ValueError(f"{path}: the code {code.name} is also defined in another place")
+    return codes
