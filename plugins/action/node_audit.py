@@ -25,8 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
     public_result,
     unpack,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import FAILED, Finding, verdict_of
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import FAILED, NOTE, Code, Finding, verdict_of
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
@@ -58,6 +57,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables im
 display = Display()
 # Ansible imports this file once, and runs it for each host.
 _ARGUMENTS = documented_arguments(DOCUMENTATION)
+
+SUSPICIOUS_INPUT = Code(
+    "suspicious-input", NOTE, "plan and apply would refuse this input: it is empty, has lost many Services, or has "
+    "networks that overlap", "Check the source of the cluster before you plan or apply")
 
 
 class ActionModule(ActionBase):
@@ -116,7 +119,7 @@ class ActionModule(ActionBase):
             results = {name: rewrite_messages(one, of_roles[name].name_variables) if one["findings"] else one
                        for name, one in results.items()}
         # Reports read the findings of the modules.
-        next(iter(results.values()))["findings"] += [finding("suspicious-input", "", note).to_json()
+        next(iter(results.values()))["findings"] += [SUSPICIOUS_INPUT.finding(note).to_json()
                                                      for note in arguments["snapshot"].get("notes") or ()]
         findings = dict.fromkeys(Finding.from_json(one) for result in results.values() for one in result["findings"])
         return {"changed": False, "verdict": verdict_of(findings), "findings": [one.to_json() for one in findings],

@@ -11,18 +11,29 @@ from functools import cache
 from importlib import import_module
 from pathlib import Path
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import CODES
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Code
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
+    BROKEN,
+    DRIFT,
+    ERROR,
+    INFO,
+    NOTE,
+    UNKNOWN,
+    WARNING,
+    Code,
+)
 
 _PLUGINS = Path(__file__).parents[1]
 _PACKAGE = __name__.rsplit(".", 2)[0]
 _READINESS = _PLUGINS / "module_utils/diagnosis/readiness"
+_SEVERITIES = (ERROR, BROKEN, DRIFT, UNKNOWN, INFO, WARNING, NOTE)
 _DEFINITION = re.compile(r"^(\w+) = Code\(", re.MULTILINE)
 
 
+@cache
 def audit_codes() -> Mapping[str, Code]:
-    """Return the codes of audits and of ``explain`` by name."""
-    return {**{name: Code(name, severity, "", fix) for name, (severity, fix) in CODES.items()}, **_codes(False)}
+    """Return the codes of audits and of ``explain`` by name, the most severe first. Reports use this order."""
+    codes = sorted(_codes(False).values(), key=lambda code: _SEVERITIES.index(code.severity))
+    return {code.name: code for code in codes}
 
 
 def readiness_codes() -> Mapping[str, Code]:
@@ -30,7 +41,6 @@ def readiness_codes() -> Mapping[str, Code]:
     return _codes(True)
 
 
-@cache
 def _codes(of_readiness: bool) -> Mapping[str, Code]:
     codes: dict[str, Code] = {}
     for path in sorted(path for path in _PLUGINS.rglob("*.py") if path.is_relative_to(_READINESS) == of_readiness):

@@ -18,7 +18,7 @@ from pathlib import Path
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import _parser
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.codes import CODES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
 from support.fleet import TOP
 
 LIST = Path(__file__).with_name("public_names.txt")
@@ -81,8 +81,8 @@ def readiness_codes():
 
 
 def public_names():
-    return {*plugins_and_roles(), *playbooks(), *commands("agent", _parser()), *(f"finding {one}" for one in CODES),
-            *(f"readiness {code}" for code in readiness_codes())}
+    return {*plugins_and_roles(), *playbooks(), *commands("agent", _parser()),
+            *(f"finding {code}" for code in audit_codes()), *(f"readiness {code}" for code in readiness_codes())}
 
 
 def test_no_name_is_lost_and_each_new_one_is_listed():

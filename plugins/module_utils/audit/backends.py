@@ -14,7 +14,7 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.old_tables import OLD_BACKEND
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import backends_in_use
@@ -45,7 +45,7 @@ def old_felix_chains(context: RunContext) -> Iterator[Finding]:
     """Yield a warning if the backend that is not compared has chains of Calico, too."""
     for _family, dumps in _shared_families(context.node, context.options):
         if all(dump.has_chain(FELIX_CHAINS) for dump in dumps.values()):
-            yield from (finding("old-backend", "", f"chains of Calico are left over in the iptables backend {name}")
+            yield from (OLD_BACKEND.finding(f"chains of Calico are left over in the iptables backend {name}")
                         for name in dumps if name != context.options.backend)
 
 

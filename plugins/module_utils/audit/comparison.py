@@ -17,12 +17,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends impor
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.unread import with_checked_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import MissingKindError
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import OTHER_PROXY
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     INFO,
-    UNKNOWN,
     WARNING,
     Code,
     Finding,
@@ -57,9 +57,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import
 Build = Callable[[Detection, RunContext], Dataplane]
 #: The same in IPVS mode: returns the cluster, and the ``recent`` states of ``compare_ipvs``.
 ReadIpvs = Callable[[Detection, "list[str]"], "tuple[Cluster, Sequence[Sequence[Sequence[Any]]]]"]
-OTHER_PROXY = Code("other-proxy", UNKNOWN,
-                   "the node has Cilium or another proxy, and neither kube-proxy nor its service rules",
-                   "Check services with the tools of that proxy")
 CALICO_NOT_PLANNED = Code(
     "calico-not-planned", INFO,
     "Calico's rules differ, but plan and apply leave them out by default",
@@ -122,7 +119,7 @@ class Comparison(NamedTuple):
             found = read[0] if read else self._detect(context)
             return diagnose(found, read[1] if read else cluster_for(found.params, found.objects, []), context, changing)
         except (NetfilterError, ValueError) as error:
-            return [finding("not-diagnosed", "", str(error))]
+            return [NOT_DIAGNOSED.finding(str(error))]
 
     def _context(self, node: NodeState) -> RunContext:
         return audit_context(self.params, self.module.tables, node,

@@ -8,6 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import NOT_DELIVERED, NOT_MASQUERADED
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     DRIFT,
     ERROR,
@@ -40,9 +41,6 @@ RULES_STALE = Code("stale", DRIFT, "the rules are complete, but for an older sta
 RULES_MISSING = Code("missing", DRIFT, "rules of these services or chains were deleted", REWRITE)
 RULES_CHANGED = Code("changed", DRIFT, "the rules of these services or chains are not the desired ones", REWRITE)
 RULES_LEFT_OVER = Code("left-over", DRIFT, "these services or chains have rules that should not exist", REWRITE)
-NOT_DELIVERED = Code("not-delivered", DRIFT, "because of the differences, connections to these services fail", REWRITE)
-NOT_MASQUERADED = Code("not-masqueraded", DRIFT, "because of the differences, connections keep their source address",
-                       REWRITE)
 NOTHING_COMPARED = Code(
     "not-compared", UNKNOWN,
     "kube-proxy before 1.29 runs in IPVS mode, Felix in nftables mode, or saved files are incomplete",

@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends impor
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_MISSING
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, missing_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose, node_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
@@ -117,8 +117,8 @@ def _diagnose(comparison: Comparison, node: NodeState, is_nftables: bool,
               ports: Mapping[str, Sequence[ProgrammedPort]], cluster: Cluster) -> Iterator[Finding]:
     name = comparison.params["node_name"] or node.hostname()
     if name not in cluster.nodes:
-        yield finding("not-diagnosed", "", "delivery is not checked, because the addresses of the node and of its pods "
-                                           "are unknown without its Node object")
+        yield NOT_DIAGNOSED.finding("delivery is not checked, because the addresses of the node and of its pods "
+                                    "are unknown without its Node object")
     others = [one for one in comparison.objects or () if one["kind"] not in ("Service", "EndpointSlice")]
     for family, found in ports.items():
         params = {**comparison.params, "node_name": name, "families": [family], "allow_empty": True,

@@ -16,7 +16,7 @@ from functools import partial
 from itertools import groupby
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import FLUSHED, explain_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.chains import ipvs_chains
@@ -29,7 +29,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.name
     STRICT_ARP_SYSCTLS,
     ipvs_set,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, options_for
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, read_cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
@@ -127,8 +127,8 @@ def _line_differences(node: NodeState, family: str, tables: Tables, required: Ma
     unknown: tuple[str, ...] = ()
     if not node.link_addresses():
         unknown += (_ADDRESS,)
-        warnings.append(finding("not-diagnosed", KUBE_NAT_CHAINS.name, f"the addresses of {IPVS_INTERFACE} are not "
-                                "compared without the output of ip addr in NODE.ip-addr"))
+        warnings.append(NOT_DIAGNOSED.message(f"the addresses of {IPVS_INTERFACE} are not "
+                                              "compared without the output of ip addr in NODE.ip-addr"))
     try:
         for name, one in node.all_sets().items():
             current.update([f"create {name} {one.type}", *(f"add {name} {member}" for member in one.members)]

@@ -11,7 +11,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, NODE_PORT
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent, endpoint_of, refusal
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import LOCAL_POD
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, NOTE, Code
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, NOTE, REWRITE, Code
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN as UNKNOWN_SEVERITY
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import replacing_proxies
@@ -20,11 +20,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, DROP, REJECT
 
-_REWRITE = "Restart the program that manages these rules, or run metal.nodenet.apply where the collection does"
 NOT_DELIVERED = Code("not-delivered", DRIFT,
-                     "connections to these services fail, because the rules are not the desired ones", _REWRITE)
+                     "connections to these services fail, because the rules are not the desired ones", REWRITE)
 NOT_MASQUERADED = Code("not-masqueraded", DRIFT,
-                       "connections keep their source address, because the rules are not the desired ones", _REWRITE)
+                       "connections keep their source address, because the rules are not the desired ones", REWRITE)
 OTHER_PROXY = Code("other-proxy", UNKNOWN_SEVERITY,
                    "the node has Cilium or another proxy, and neither kube-proxy nor its service rules",
                    "Check services with the tools of that proxy")

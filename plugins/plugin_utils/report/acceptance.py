@@ -21,8 +21,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.codes import CODES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, ReportError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 
@@ -50,9 +50,9 @@ def _read(entry: Any, name: str) -> tuple[str, str]:
     code, subject = fields.get("code"), fields.get("subject", "*")
     if fields.keys() - {"code", "subject"} or not isinstance(subject, str):
         raise ReportError(f"{name}: {short_repr(entry)} must be a code, or have the texts code and subject")
-    if not isinstance(code, str) or code not in CODES:
-        raise ReportError(f"{name}: there is no code {nearest_names(str(code), CODES)}")
-    if CODES[code].severity == ERROR:
+    if not isinstance(code, str) or code not in audit_codes():
+        raise ReportError(f"{name}: there is no code {nearest_names(str(code), audit_codes())}")
+    if audit_codes()[code].severity == ERROR:
         raise ReportError(f"{name}: with {short_repr(code)}, a node is not checked, so it cannot be ok. Remove failed "
                           "from nodenet_fail_on instead")
     return code, subject

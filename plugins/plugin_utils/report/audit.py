@@ -32,7 +32,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     verdict_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.codes import CODES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ModuleResult, read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NO_RESULT
@@ -148,7 +148,7 @@ def _verdict(modules: Sequence[ModuleResult], error: str) -> Verdict:
 
 def in_order(findings: Iterable[Finding]) -> tuple[Finding, ...]:
     """Return errors first, then the findings of each module with their causes first."""
-    codes, modules = ({name: at for at, name in enumerate(names)} for names in (CODES, MODULE_ORDER))
+    codes, modules = ({name: at for at, name in enumerate(names)} for names in (audit_codes(), MODULE_ORDER))
     return tuple(sorted(findings, key=lambda one: (one.severity != ERROR, modules.get(one.module, len(modules)),
                                                    bool(one.subject) or one.severity != DRIFT, codes.get(one.code, 0))))
 

@@ -9,7 +9,7 @@ import re
 
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.codes import CODES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
 from support.fleet import TOP
 
 
@@ -22,4 +22,4 @@ def test_the_role_node_keeps_the_defaults_that_it_does_not_derive(role):
 def test_each_finding_is_documented_with_its_severity():
     rows = re.findall(r"^\| `([a-z-]+)` \| (error|broken|drift|unknown|info|note|warning) \|",
                       (TOP / "docs/findings.md").read_text(), re.MULTILINE)
-    assert dict(rows) == {name: code.severity for name, code in CODES.items()}
+    assert dict(rows) == {name: code.severity for name, code in audit_codes().items()}

@@ -8,8 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.codes import finding
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import PLAIN_WARNING, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 
@@ -17,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context im
 def _of_node(context: RunContext, _mode: str) -> Iterator[Finding]:
     if not context.node.has(NETWORK) and context.node.sysctl("net/ipv4/ip_forward") == "0":
         # Single interfaces can still forward packets.
-        yield finding("warning", "", "net.ipv4.ip_forward is 0, so the node probably forwards no packets of pods")
+        yield PLAIN_WARNING.finding("net.ipv4.ip_forward is 0, so the node probably forwards no packets of pods")
 
 
 CHECK = Check("forwarding", of_node=_of_node)

@@ -10,6 +10,7 @@ from xml.etree import ElementTree
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import (
     audit_fails_on,
     failure_message,
@@ -19,7 +20,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance im
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_markdown import format_audit_markdown
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.codes import CODES as ALL_CODES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.earlier_files import remove_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_table
@@ -41,7 +41,7 @@ CODES = {"ok": ["no-endpoints"], "differs": ["missing"], "broken": ["blocked"], 
 
 
 def audit_of(codes, text="evidence"):
-    return Audit({host: Verdict("", tuple(ALL_CODES[code].finding(text, [text]) for code in names))
+    return Audit({host: Verdict("", tuple(audit_codes()[code].finding(text, [text]) for code in names))
                   for host, names in codes.items()})
 
 
@@ -125,8 +125,8 @@ def test_the_markdown_of_an_audit_has_verdicts_causes_and_fixes():
     markdown = format_audit_markdown(audit, ABOUT, [])
     assert "\n3 nodes: 1 ok, 1 differ, 1 broken.\n" in markdown
     assert "| broken |  | n3 |\n| differs |  | n2 |\n| ok |  | n1 |\n" in markdown
-    assert f"- n3: default/web: default/web\n  - Fix: {ALL_CODES['blocked'].fix} (blocked)\n" in markdown
-    assert f"## differs: n2\n\n- default/web: default/web\n- Fix: {ALL_CODES['missing'].fix}\n" in markdown
+    assert f"- n3: default/web: default/web\n  - Fix: {audit_codes()['blocked'].fix} (blocked)\n" in markdown
+    assert f"## differs: n2\n\n- default/web: default/web\n- Fix: {audit_codes()['missing'].fix}\n" in markdown
 
 
 def test_an_old_report_is_removed_unless_it_is_input_or_of_a_newer_release(tmp_path):
