@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.con
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from support.audits import alarms, audit_live
 from support.builders import endpoint, endpoint_slice, kubernetes_node, service
 from support.fleet import Fleet
@@ -68,9 +69,9 @@ class Site:
         """Return the findings by code. They must be the same for the kernel and for its capture."""
         params = ArgumentSpecValidator(**ARGUMENTS["kube_nat_chains"]).validate(self.options).validated_parameters
         comparison = Comparison(KUBE_NAT_CHAINS, {**params, "cluster": self.options["cluster"]}, self.items)
-        found, captured = inside(self.node, lambda: (comparison.diagnose(KernelState(), {}, changing),
+        found, captured = inside(self.node, lambda: (comparison.diagnose(KernelState(), RunResult(), changing),
                                                      capture(KernelState())))
-        assert comparison.diagnose(CapturedState(json.loads(json.dumps(captured))), {}, changing) == found
+        assert comparison.diagnose(CapturedState(json.loads(json.dumps(captured))), RunResult(), changing) == found
         return {one.code: one for one in found}
 
 
