@@ -1,0 +1,89 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Keeps Ansible's output short, and shows progress, in the plays of the directory above.
+
+It changes only what is printed. Results of tasks, exit codes and the plays of users stay as they are.
+"""
+
+from __future__ import annotations
+
+import os
+from pathlib import Path
+from time import monotonic
+from typing import Any
+
+import ansible.constants as C
+from ansible.plugins.callback import CallbackBase
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
+
+DOCUMENTATION = r"""
+name: nodenet_console
+type: aggregate
+short_description: Keep the output of the playbooks short, and show their progress
+description:
+  - Leaves out the warning about the discovered interpreter, and the source excerpt of a task that only reports a
+    negative result.
+  - Prints how many nodes are done while a task takes long.
+"""
+
+_PLAYBOOKS = Path(__file__).resolve().parents[1]
+_INTERPRETER = "ANSIBLE_PYTHON_INTERPRETER"
+#: Seconds between two lines of progress.
+_INTERVAL = 10
+
+
+class CallbackModule(CallbackBase):
+    """Follow the plays and tasks. Ansible calls the stdout callback before this one."""
+
+    CALLBACK_VERSION = 2.0
+    CALLBACK_TYPE = "aggregate"
+    CALLBACK_NAME = "nodenet_console"
+
+    def __init__(self, *arguments: Any, **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._has_default_interpreter = C.config.get_config_value_and_origin("INTERPRETER_PYTHON")[1] == "default"
+        #: The number of hosts of the play; 0 if it shows no progress.
+        self._total = 0
+        self._done, self._shown_at = 0, 0.0
+        #: The hosts on which one of our fail tasks is running.
+        self._failing: set[str] = set()
+
+    def v2_playbook_on_play_start(self, play: Any) -> None:
+        """Discover interpreters silently in our plays, and count their hosts."""
+        is_ours = _is_ours(play)
+        # Each variable has precedence over the environment, so an interpreter of the inventory is still used.
+        if self._has_default_interpreter and is_ours:
+            os.environ[_INTERPRETER] = "auto_silent"
+        elif self._has_default_interpreter:
+            os.environ.pop(_INTERPRETER, None)
+        # A play with batches names each of them.
+        has_progress = is_ours and not play.serial
+        self._total = len(play.get_variable_manager()._inventory.get_hosts(play.hosts)) if has_progress else 0
+
+    def v2_playbook_on_task_start(self, _task: Any, is_conditional: bool = False) -> None:
+        """Begin to count."""
+        self._done, self._shown_at = 0, monotonic()
+
+    def v2_runner_on_start(self, host: Any, task: Any) -> None:
+        """Hide Ansible's error block for a fail task. The stdout callback still prints its message."""
+        if task.action == "ansible.builtin.fail" and _is_ours(task):
+            self._failing.add(host.get_name())
+            # Ansible has no setting for this. If it renames the method, the block is printed again.
+            self._display._error = lambda *_arguments, **_options: None
+
+    def v2_runner_on_ok(self, result: Any, ignore_errors: bool = False) -> None:
+        """Note that a task has ended on a host."""
+        self._failing.discard(result._host.get_name())
+        if not self._failing:
+            vars(self._display).pop("_error", None)
+        self._done += 1
+        if self._done < self._total and not result._task.run_once and monotonic() - self._shown_at >= _INTERVAL:
+            self._shown_at = monotonic()
+            show(f"{self._done:,} of {self._total:,} nodes")
+
+    v2_runner_on_failed = v2_runner_on_skipped = v2_runner_on_unreachable = v2_runner_on_ok
+
+
+def _is_ours(play_or_task: Any) -> bool:
+    return Path(play_or_task.get_path().rpartition(":")[0]).resolve().is_relative_to(_PLAYBOOKS)
