@@ -135,7 +135,7 @@
 - what: Flows of a moved floating IP are not deleted
   scenario: floating_ip
   file: plugins/module_utils/felix/floating_ips/module.py
-  old: 'if params["conntrack_cleanup"] else'
+  old: "if options.conntrack_cleanup else"
   new: "if False else"
 - what: The chain that blocks service loops has no jump
   scenario: service_loop_block

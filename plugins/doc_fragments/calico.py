@@ -7,7 +7,7 @@ from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """Options of ``calico_arguments()`` in ``module_utils/felix/options.py``."""
+    """Options of ``CalicoOptions`` in ``module_utils/felix/options.py``."""
 
     DOCUMENTATION = r"""
 options:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """Options of ``cluster_arguments()`` in ``module_utils/cluster/input.py``."""
+    """Options of ``ModuleOptions`` in ``module_utils/reconcile/states.py``."""
 
     DOCUMENTATION = r"""
 options:

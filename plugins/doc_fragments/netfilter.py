@@ -7,7 +7,7 @@ from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """Options of ``common_arguments()`` in ``module_utils/reconcile/states.py``, and return values."""
+    """Options of ``RunOptions`` in ``module_utils/reconcile/states.py``, and return values."""
 
     DOCUMENTATION = r"""
 options:

@@ -81,8 +81,9 @@ def _audit(options):
     gc.disable()
     start, state = now(), KernelState(read_only=True)
     params = ArgumentSpecValidator(**ARGUMENTS["kube_nat_chains"]).validate(options).validated_parameters
-    comparison = Comparison(KUBE_NAT_CHAINS, {**params, "cluster": options["cluster"]},
-                            json.loads(Path(options["cluster"]).read_text())["items"])
+    comparison = Comparison(KUBE_NAT_CHAINS, KUBE_NAT_CHAINS.options.from_params(
+        {**params, "cluster": options["cluster"]}, check_mode=True),
+        json.loads(Path(options["cluster"]).read_text())["items"])
     (result, diagnose), compared = comparison.audit(state), now()
     assert (result.changed, result.error, diagnose()) == (False, "", [])
     return [*(value - first for moment in (compared, now()) for value, first in zip(moment, start)),

@@ -26,7 +26,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns, ModuleDefinition
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_host_ips,
     calico_masq,
@@ -99,8 +98,8 @@ def run(name: str, params: dict[str, Any]) -> Output | Rejected:
 
 
 def _run(params: dict[str, Any], entry: ModuleDefinition, warnings: list[str]) -> Output:
-    options = RunOptions.from_params(params, check_mode=True)
-    result = run_session(entry, params, RunContext(options, entry.tables))
+    options = entry.options.from_params(params, check_mode=True)
+    result = run_session(entry, options, RunContext(options, entry.tables))
     warnings += map(text_of, result.warnings)
     for warning in warnings:
         check_text(warning)
@@ -108,7 +107,7 @@ def _run(params: dict[str, Any], entry: ModuleDefinition, warnings: list[str]) -
         for text in result.rendered[family].values():
             parse_restore_input(text)
     context = RunContext(options, entry.tables)
-    found = entry.detect(params, context, EarlierRuns(), None)
+    found = entry.detect(options, context, EarlierRuns(), None)
     provider = entry.build(found.params, found.objects, context)
     desired = {family: provider.desired(family, None) for family in params["families"] or FAMILIES}
     texts, rules, sets = {}, {}, {}

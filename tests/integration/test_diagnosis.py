@@ -68,7 +68,8 @@ class Site:
     def findings(self, changing=()):
         """Return the findings by code. They must be the same for the kernel and for its capture."""
         params = ArgumentSpecValidator(**ARGUMENTS["kube_nat_chains"]).validate(self.options).validated_parameters
-        comparison = Comparison(KUBE_NAT_CHAINS, {**params, "cluster": self.options["cluster"]}, self.items)
+        comparison = Comparison(KUBE_NAT_CHAINS, KUBE_NAT_CHAINS.options.from_params(
+            {**params, "cluster": self.options["cluster"]}, check_mode=True), self.items)
         found, captured = inside(self.node, lambda: (comparison.diagnose(KernelState(), RunResult(), changing),
                                                      capture(KernelState())))
         assert comparison.diagnose(CapturedState(json.loads(json.dumps(captured))), RunResult(), changing) == found

@@ -21,8 +21,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followe
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_STALE
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import calico_arguments
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import proxy_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link, Route
@@ -31,6 +31,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.all_parts
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import AUDITED_SYSCTLS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import LogEntry
@@ -88,8 +89,9 @@ def current_formats(folder):
         found[kind.name].add(f"file: {path.parent.name}/{re.sub('[0-9a-f]{64}', 'SHA256', path.name)}")
     # An agent cannot restore a configuration with a value that it does not know.
     found[formats.LAST_APPLIED.name].update(f"{name}: {' '.join(spec['choices'])}" for name, spec in {
-        **proxy_arguments(), **calico_arguments(), "layout": {"choices": ["auto", *PROXY_VERSIONS]}}.items()
-        if "choices" in spec)
+        **ProxyParams.argument_spec(), **CalicoOptions.argument_spec(),
+        "layout": {"choices": ["auto", *PROXY_VERSIONS]}}.items()
+        if "choices" in spec and name not in RunOptions.table())
     found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0] for one in keys(KEPT_FIELDS))
     found[formats.CLUSTER_SNAPSHOT.name].add(f"marker: {MARKER_KIND}")
     found[formats.RUNTIME_RECORD.name].update(FlowSelector._fields)

@@ -13,6 +13,7 @@ from __future__ import annotations
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, PENDING, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
@@ -40,10 +41,10 @@ def read_earlier_runs(state_dir: StateDir, module: str, guarded: bool = False) -
                        recorded | explicit)
 
 
-def record_run(module: str, found: Detection) -> None:
+def record_run(module: str, found: Detection[ModuleOptions]) -> None:
     """Record the explicit options of a run whose desired state the node now has."""
     recorded = _recorded(module)
-    names = recorded.difference(found.adopted).union(found.explicit) if found.params["state"] == "present" else set()
+    names = recorded.difference(found.adopted).union(found.explicit) if found.params.state == "present" else set()
     if names != recorded:
         write_runtime_file(f"explicit-{module}", {"options": sorted(names)} if names else {})
 

@@ -11,6 +11,7 @@ import os
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
     APPLIED,
     CACHE,
@@ -48,18 +49,18 @@ class Configuration(NamedTuple):
     explicit: list[str] | None = None
 
     @classmethod
-    def from_params(cls, module: str, params: Mapping[str, Any], explicit: Iterable[str]) -> Configuration:
-        """Return the configuration of a module that was called with these parameters."""
-        if params["state"] == "absent":
+    def of(cls, module: str, options: ModuleOptions, explicit: Iterable[str]) -> Configuration:
+        """Return the configuration of a module that was called with these options."""
+        if options.state == "absent":
             return cls(module, None)
-        stored = {name: value for name, value in params.items() if name not in _SINGLE_RUN}
+        stored = {name: value for name, value in options.to_params().items() if name not in _SINGLE_RUN}
         if module in _ALLOW_EMPTY_ONCE:
             stored.pop("allow_empty", None)
-        return cls(module, stored, params.get("cluster_sha256") or None, explicit=sorted(explicit))
+        return cls(module, stored, options.cluster_sha256 or None, explicit=sorted(explicit))
 
     def params_for_rerun(self) -> Params:
         """Return the parameters with which the node agent runs the module."""
-        return {**_SINGLE_RUN, **(self.params or {}), "state": "present"}
+        return {**_SINGLE_RUN, "allow_empty": False, **(self.params or {}), "state": "present"}
 
     def backends(self) -> dict[str, str]:
         """Return the iptables backend that has the rules of each family; none in nftables mode."""

@@ -11,7 +11,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.mod
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.module import SERVICE_LOOP_BLOCK
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 
 #: In the order of ``last_applied.MODULE_ORDER``.
-MODULES: dict[str, ModuleDefinition] = {one.name: one for one in (
+MODULES: dict[str, ModuleDefinition[ModuleOptions]] = {module.name: module for module in (
     KUBE_NAT_CHAINS, CALICO_MASQ, FLOATING_IP, SERVICE_LOOP_BLOCK, CALICO_HOST_IPS)}

@@ -22,7 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agen
     check_agent,
     reads_current_formats,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration, Params
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.option_changes import option_changes
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.result_cache import ResultCache, is_cacheable
@@ -38,12 +38,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure im
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import is_interrupted
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions, RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 
-def run_session(module: ModuleDefinition, params: Params, context: RunContext) -> RunResult:
+def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, context: RunContext) -> RunResult:
     """Run a module. Raises ``StateError``, and what ``run`` raises."""
     options = context.options
     if options.state in ("rendered", "gathered") or options.saves:
@@ -61,9 +61,10 @@ def run_session(module: ModuleDefinition, params: Params, context: RunContext) -
         return result_of_run(found, context, partial(_run, module, found, state_dir, context))
 
 
-def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, context: RunContext) -> RunResult:
+def _run(module: ModuleDefinition[ModuleOptions], found: Detection[ModuleOptions], state_dir: StateDir,
+         context: RunContext) -> RunResult:
     options = context.options
-    configuration = Configuration.from_params(module.name, found.params, found.explicit)
+    configuration = Configuration.of(module.name, found.params, found.explicit)
 
     def before_write() -> None:
         state_dir.check_versions()
@@ -87,7 +88,7 @@ def _run(module: ModuleDefinition, found: Detection, state_dir: StateDir, contex
         cache.write(done, context.warnings)
     if not options.check_mode:
         record_run(module.name, found)
-    elif module.review and found.params["review"]:
+    elif module.review and found.params.review:
         done = done._replace(review=module.review(found, context, done.plans))
     if options.check_mode and options.state == "present":
         # Runs that store no configuration may have changed the rules since the last one was stored.

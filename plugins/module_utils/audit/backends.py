@@ -9,10 +9,9 @@ kube-proxy and Felix have not made the same choice.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.old_tables import OLD_BACKEND
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
@@ -29,13 +28,12 @@ PROXY_CHAINS, FELIX_CHAINS = ("KUBE-SERVICES",), ("cali-",)
 _HINTS = ("KUBE-IPTABLES-HINT", "KUBE-KUBELET-CANARY")
 
 
-def audit_context(params: Mapping[str, Any], tables: Sequence[str], node: NodeState,
+def audit_context(options: RunOptions, tables: Sequence[str], node: NodeState,
                   chains: Sequence[str]) -> RunContext:
     """Return the context in which the rules of one program are compared. ``chains``: see ``PROXY_CHAINS``."""
-    options = RunOptions.from_params(params, check_mode=True)
     for family, dumps in _shared_families(node, options):
         default = node.tools(family).default
-        backend = params["backend"] if params["backend"] in dumps else max(dumps, key=lambda name: (
+        backend = options.backend if options.backend in dumps else max(dumps, key=lambda name: (
             dumps[name].has_chain(chains), dumps[name].has_chain(_HINTS), name == default))
         return RunContext(replace(options, backend=backend), tables, node, allow_both=True)
     return RunContext(options, tables, node)

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
@@ -28,6 +29,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     Finding,
     Message,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
@@ -52,11 +54,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.detection import detect_options, result_of_run
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 
 #: Returns the desired rules for the detected options.
-Build = Callable[[Detection, RunContext], Dataplane]
+Build = Callable[[Detection[Any], RunContext], Dataplane]
 #: The same in IPVS mode: returns the cluster, and the ``recent`` states of ``compare_ipvs``.
-ReadIpvs = Callable[[Detection, "list[str]"], "tuple[Cluster, Sequence[Sequence[Sequence[Any]]]]"]
+ReadIpvs = Callable[[Detection[Any], "list[str]"], "tuple[Cluster, Sequence[Sequence[Sequence[Any]]]]"]
 CALICO_NOT_PLANNED = Code(
     "calico-not-planned", INFO,
     "Calico's rules differ, but plan and apply leave them out by default",
@@ -70,8 +73,9 @@ CALICO_NOT_FOUND = Code("calico-not-found", WARNING,
 class Comparison(NamedTuple):
     """One module with its parameters."""
 
-    module: ModuleDefinition
-    params: dict[str, Any]
+    module: ModuleDefinition[ModuleOptions]
+    #: With ``check_mode``.
+    params: ModuleOptions
     #: The objects of the cluster. None if the parameters have them, or name a file on the node.
     objects: Sequence[Any] | None
     #: The user has not asked for this module. It is compared because the cluster has Calico.
@@ -91,14 +95,14 @@ class Comparison(NamedTuple):
 
     def audit(self, node: NodeState) -> tuple[RunResult, Callable[[], list[Finding]]]:
         """Return the result of :meth:`compare`, and a function that diagnoses the node with the objects it has read."""
-        read: list[tuple[Detection, Cluster]] = []
+        read: list[tuple[Detection[Any], Cluster]] = []
 
-        def build(found: Detection, context: RunContext) -> Dataplane:
+        def build(found: Detection[Any], context: RunContext) -> Dataplane:
             warnings: list[str] = []
             read.append((found, cluster_for(found.params, found.objects, warnings)))
             return provider_for(found.params, read[0][1], warnings, context)
 
-        def ipvs(found: Detection, warnings: list[str]) -> tuple[Cluster, Sequence[Any]]:
+        def ipvs(found: Detection[Any], warnings: list[str]) -> tuple[Cluster, Sequence[Any]]:
             read.append((found, cluster_for(found.params, found.objects, warnings)))
             return read[0][1], ()
 
@@ -107,10 +111,10 @@ class Comparison(NamedTuple):
 
     @property
     def _has_services(self) -> bool:
-        return self.module is KUBE_NAT_CHAINS and self.params["state"] == "present"
+        return self.module is KUBE_NAT_CHAINS and self.params.state == "present"
 
     def diagnose(self, node: NodeState, result: RunResult, changing: Collection[str] = (),
-                 read: tuple[Detection, Cluster] | None = None) -> list[Finding]:
+                 read: tuple[Detection[Any], Cluster] | None = None) -> list[Finding]:
         """Return whether services work on the node, if ``result`` is one of a comparison with kube-proxy's rules."""
         if not self._has_services or result.error or result.not_compared:
             return []
@@ -129,18 +133,18 @@ class Comparison(NamedTuple):
         inherited, explicit = node.facts.get(earlier_runs_fact(self.module.name), ({}, ()))
         return EarlierRuns(inherited, frozenset(explicit))
 
-    def _detect(self, context: RunContext) -> Detection:
+    def _detect(self, context: RunContext) -> Detection[Any]:
         params, earlier = self.params, self._earlier_runs(context.node)
         reason: Message = ""
-        if self.module is KUBE_NAT_CHAINS:
-            params = {**params, "node_name": params["node_name"] or context.node.hostname()}
-            reason = "" if earlier.params or params["takeover"] else _replaced_proxy(context)
+        if isinstance(params, ProxyParams):
+            params = replace(params, node_name=params.node_name or context.node.hostname())
+            reason = "" if earlier.params or params.takeover else _replaced_proxy(context)
             if not reason and (found := detect_ipvs(params, context, earlier, self.objects)):
                 return found
         return Detection(params, not_compared=reason) if reason else detect_options(
             self.module, params, context, earlier, self.objects)
 
-    def _build(self, found: Detection, context: RunContext) -> Dataplane:
+    def _build(self, found: Detection[Any], context: RunContext) -> Dataplane:
         return self.module.build(found.params, found.objects, context)
 
     def _compare(self, context: RunContext, build: Build, ipvs: ReadIpvs) -> RunResult:
@@ -152,10 +156,10 @@ class Comparison(NamedTuple):
                 "the cluster has Calico, but this node has neither Felix nor its rules, so they are not compared. Set "
                 "node_calico_nat: true to manage them, or false to leave them out"))
             return RunResult()
-        found = with_checked_kinds(self.module.name, self._detect(context), context)
+        found = with_checked_kinds(self.module, self._detect(context), context)
 
         def carry_out() -> RunResult:
-            if found.params.get("mode") != IPVS:
+            if not isinstance(found.params, ProxyParams) or found.params.mode != IPVS:
                 return run(context, partial(build, found, context))
             from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs import compare_ipvs
             input_warnings: list[str] = []
@@ -170,7 +174,7 @@ class Comparison(NamedTuple):
         return result
 
 
-def _read_ipvs(found: Detection, warnings: list[str]) -> tuple[Cluster, Sequence[Any]]:
+def _read_ipvs(found: Detection[Any], warnings: list[str]) -> tuple[Cluster, Sequence[Any]]:
     return cluster_for(found.params, found.objects, warnings), ()
 
 

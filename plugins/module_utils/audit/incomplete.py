@@ -10,6 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
@@ -19,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose, node_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, cluster_for
@@ -50,11 +52,11 @@ def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[RunResult
 
 
 def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Finding]] | None:
-    if comparison.module is not KUBE_NAT_CHAINS:
+    if not isinstance(comparison.params, ProxyParams):
         reason = _lacking_rules(node, comparison.module.tables)
         return (RunResult(not_compared=reason), []) if reason else None
     objects, params = comparison.objects, comparison.params
-    kinds = [] if objects is None or params["allow_empty"] else missing_kinds(objects, ("Service", "EndpointSlice"))
+    kinds = [] if objects is None or params.allow_empty else missing_kinds(objects, ("Service", "EndpointSlice"))
     is_nftables = TABLE in node.table_names()
     reasons = [*([describe_missing("the input", kinds, objects or ())] if kinds else ()),
                *filter(None, [] if is_nftables else [
@@ -65,7 +67,7 @@ def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Fin
     if kinds == ["EndpointSlice"] and len(reasons) == 1 and ports and not any(
             one.endpoints for found in ports.values() for one in found):
         # The node agrees that there are no endpoints.
-        result, diagnosis = comparison._replace(params={**params, "allow_empty": True}).audit(node)
+        result, diagnosis = comparison._replace(params=replace(params, allow_empty=True)).audit(node)
         return result, diagnosis()
     findings = node_findings(audit_context(params, (), node, PROXY_CHAINS))
     if ports:
@@ -73,7 +75,7 @@ def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Fin
         findings += _missing_services(cluster, ports)
         # Virtual servers have no names.
         if all(found[0].name for found in ports.values()):
-            findings += _diagnose(comparison, node, is_nftables, ports, cluster)
+            findings += _diagnose(params, objects or (), node, is_nftables, ports, cluster)
             reasons.append(f"Only the {sum(map(len, ports.values()))} service ports in the node's rules were checked")
     return RunResult(not_compared=". ".join(reasons), warnings=list(node.warnings)), findings
 
@@ -113,19 +115,19 @@ def _missing_services(cluster: Cluster, ports: Mapping[str, Sequence[ProgrammedP
         yield RULES_MISSING.finding("missing", names, module=KUBE_NAT_CHAINS.name)
 
 
-def _diagnose(comparison: Comparison, node: NodeState, is_nftables: bool,
+def _diagnose(given: ProxyParams, items: Sequence[Any], node: NodeState, is_nftables: bool,
               ports: Mapping[str, Sequence[ProgrammedPort]], cluster: Cluster) -> Iterator[Finding]:
-    name = comparison.params["node_name"] or node.hostname()
+    name = given.node_name or node.hostname()
     if name not in cluster.nodes:
         yield NOT_DIAGNOSED.finding("delivery is not checked, because the addresses of the node and of its pods "
                                     "are unknown without its Node object")
-    others = [one for one in comparison.objects or () if one["kind"] not in ("Service", "EndpointSlice")]
+    others = [one for one in items if one["kind"] not in ("Service", "EndpointSlice")]
     for family, found in ports.items():
-        params = {**comparison.params, "node_name": name, "families": [family], "allow_empty": True,
-                  "mode": NFTABLES if is_nftables else IPTABLES}
+        params = replace(given, node_name=name, families=[family], allow_empty=True,
+                         mode=NFTABLES if is_nftables else IPTABLES)
         context = audit_context(params, (), node, PROXY_CHAINS)
         objects = [*others, *_as_objects(found, family)]
-        detected = comparison.module.detect(params, context, EarlierRuns({}, frozenset()), objects)
+        detected = KUBE_NAT_CHAINS.detect(params, context, EarlierRuns({}, frozenset()), objects)
         yield from diagnose(detected, cluster_for(detected.params, objects, []), context, ())
 
 

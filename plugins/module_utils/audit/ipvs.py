@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import FLUSHED, explain_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.chains import ipvs_chains
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.desired import ipvs_ports
@@ -71,7 +72,7 @@ class _Difference(NamedTuple):
     added: str
 
 
-def compare_ipvs(params: dict[str, Any], cluster: Cluster, context: RunContext,
+def compare_ipvs(params: ProxyParams, cluster: Cluster, context: RunContext,
                  recent: Iterable[Sequence[Sequence[Any]]] = ()) -> RunResult:
     """Return what differs. Raises ``NetfilterError`` and ``ValueError``.
 
@@ -84,9 +85,9 @@ def compare_ipvs(params: dict[str, Any], cluster: Cluster, context: RunContext,
                for one, text in server.real_servers.items() if text == ACTIVE}
     options = replace(options_for(params, cluster, context), is_programmed=lambda *endpoint: endpoint[2] in targets)
     states = [[read_cluster(objects, cluster.version) for objects in one] for one in recent]
-    found = list(_sysctl_differences(node, params["strict_arp"]))
+    found = list(_sysctl_differences(node, params.strict_arp))
     for family in (one.family for one in context.tools()):
-        render = partial(_desired_lines, options, family, params["scheduler"], warnings)
+        render = partial(_desired_lines, options, family, params.scheduler, warnings)
         required = render(cluster)
         allowed: dict[str, str] = {}
         for versions in (list(map(render, one)) for one in states):
@@ -95,7 +96,7 @@ def compare_ipvs(params: dict[str, Any], cluster: Cluster, context: RunContext,
         tables = node.rules(family, context.options.backend, (), context.allow_both)[0].dump.tables
         # kube-proxy skips a family that it cannot serve.
         if required or family == IPV4 or "KUBE-IPVS-FILTER" in tables.get("filter", Table({}, {})).chains:
-            found += _line_differences(node, family, tables, required, allowed, params["exclude_cidrs"], warnings)
+            found += _line_differences(node, family, tables, required, allowed, params.exclude_cidrs, warnings)
             found += _rule_differences(options, family, tables, required, allowed)
     warnings += cluster.warnings
     return _result(sorted(set(found)), params, context)
@@ -206,7 +207,7 @@ def _sysctl_differences(node: NodeState, strict_arp: bool) -> Iterator[_Differen
             yield _Difference(name, f"{name} = {node.sysctl(path)}", f"{name} = {value}")
 
 
-def _result(found: Sequence[_Difference], params: Mapping[str, Any], context: RunContext) -> RunResult:
+def _result(found: Sequence[_Difference], params: ProxyParams, context: RunContext) -> RunResult:
     if not found:
         return RunResult(PlanSummary(), timings=context.timer.timings)
     sides = {"removed": {one.removed for one in found} - {""}, "added": {one.added for one in found} - {""}}

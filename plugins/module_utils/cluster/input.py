@@ -13,7 +13,7 @@ import hashlib
 import os
 import re
 import time
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
@@ -21,6 +21,7 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError, parse_items, read_file
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
     APPLIED,
     CACHE,
@@ -41,15 +42,6 @@ _STALE_SECONDS = 3600
 
 _sha256 = re.compile(r"[0-9a-f]{64}").fullmatch
 _hashes = re.compile(rb"(?<![0-9a-f])[0-9a-f]{64}(?![0-9a-f])").findall
-
-
-def cluster_arguments() -> dict[str, dict[str, Any]]:
-    """Return the argument spec of modules that read a cluster file; the doc fragment ``cluster`` documents it."""
-    return {
-        "cluster": {"type": "list", "elements": "path"},
-        "remote_src": {"type": "bool", "default": False},
-        "cluster_sha256": {"type": "str"},
-    }
 
 
 def with_one_file(params: dict[str, Any]) -> dict[str, Any]:
@@ -82,12 +74,12 @@ class ClusterFile:
     state_dir: str | None = None
 
     @classmethod
-    def from_params(cls, params: Mapping[str, Any]) -> ClusterFile | None:
-        """Return the cluster file in a module's parameters; None if the run reads none."""
-        if params["cluster"] is None or params["state"] not in ("present", "rendered"):
+    def of(cls, options: ModuleOptions) -> ClusterFile | None:
+        """Return the cluster file that a module's options name; None if the run reads none."""
+        if options.cluster is None or not options.has_desired_state:
             return None
-        keeps_copy = params.get("cluster_sha256") and params["state"] == "present" and not params.get("saves")
-        return cls(params["cluster"], params.get("cluster_sha256") or None, params["state_dir"] if keeps_copy else None)
+        keeps_copy = options.cluster_sha256 and options.state == "present" and not options.saves
+        return cls(options.cluster, options.cluster_sha256 or None, options.state_dir if keeps_copy else None)
 
 
 def node_name_of(given: str | None) -> str:
@@ -111,6 +103,12 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
     if source.sha256 is None and not _sha256(os.path.basename(source.path).removesuffix(CACHE_SUFFIX)):
         warnings += [*mistyped_kinds("cluster", items), *find_mistakes(items)]
     return items
+
+
+def cluster_objects(options: ModuleOptions, objects: Sequence[Any] | None, warnings: list[str]) -> Sequence[Any] | None:
+    """Return ``objects`` if the caller has read them, otherwise those in the cluster file; None without a file."""
+    source = ClusterFile.of(options)
+    return read_input(source, warnings) if objects is None and source else objects
 
 
 def objects_by_kind(objects: Sequence[Any], kinds: Sequence[str]) -> dict[str, list[Any]]:

@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import PARAMETERS
+
 #: The annotation for floating IPs of a Pod. Modules ignore Pods without it.
 FLOATING_IPS_ANNOTATION = "cni.projectcalico.org/floatingIPs"
 #: The label of an EndpointSlice that names its Service.
@@ -19,6 +21,7 @@ PROXY_CONFIG_KEY = "config.conf"
 MARKER_KIND = "EmptyKind"
 
 _TYPE = {"apiVersion": True, "kind": True}
+_FELIX_FIELDS = [parameter.field for parameter in PARAMETERS.values() if parameter.field]
 
 #: Kind to fields. True stands for the whole value; a list applies to each item of a list.
 KEPT_FIELDS: dict[str, Mapping[str, Any]] = {
@@ -52,15 +55,9 @@ KEPT_FIELDS: dict[str, Mapping[str, Any]] = {
     },
     # The version of Calico, and whether it belongs to OpenStack.
     "ClusterInformation": {**_TYPE, "metadata": {"name": True}, "spec": {"calicoVersion": True, "clusterType": True}},
-    # The options of Felix that felix/detect/parameters.py knows.
     "FelixConfiguration": {
         **_TYPE, "metadata": {"name": True, "annotations": True, "creationTimestamp": True},
-        "spec": {"bpfEnabled": True, "chainInsertMode": True, "externalNodesList": True, "featureDetectOverride": True,
-                 "floatingIPs": True, "interfaceExclude": True, "interfacePrefix": True, "iptablesMarkMask": True,
-                 "iptablesNATOutgoingInterfaceFilter": True, "ipv6Support": True, "kubeNodePortRanges": True,
-                 "maxIpsetSize": True, "metadataAddr": True, "metadataPort": True, "natOutgoingAddress": True,
-                 "natOutgoingExclusions": True, "natPortRange": True, "nftablesMode": True, "nodeSelector": True,
-                 "serviceLoopPrevention": True, "wireguardEnabled": True, "wireguardEnabledV6": True},
+        "spec": dict.fromkeys(sorted(("nodeSelector", *_FELIX_FIELDS)), True),
     },
     "BGPConfiguration": {
         **_TYPE, "metadata": {"name": True},

@@ -23,13 +23,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipv
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions, common_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 
 
 def clean_up_ipvs(check_mode: bool, warn: Callable[[str], None]) -> dict[str, Any]:
     """Return the module's result. Raises ``NetfilterError``."""
-    defaults = {name: one.get("default") for name, one in common_arguments().items()}
-    context = RunContext(RunOptions.from_params(defaults, check_mode=False), ())
+    context = RunContext(RunOptions(), ())
     node, running = context.node, ask_proxy(context.node)
     mode = NFTABLES if TABLE in node.table_names() else IPTABLES if any(
         "-j KUBE-NODEPORTS\n" in one.dump.text and IPVS_SIGN not in one.dump.text

@@ -48,7 +48,8 @@ class AuditRequest(NamedTuple):
         """Return what to compare, by module. Raises ``ClusterFileError``."""
         objects = {sha256: parse_items(sha256, base64.b64decode(data), trusted=True)
                    for sha256, data in self.clusters.items()}
-        return {name: Comparison(MODULES[name], params, objects.get(params["cluster_sha256"]), name in self.by_default)
+        return {name: Comparison(MODULES[name], MODULES[name].options.from_params(params, check_mode=True),
+                                 objects.get(params["cluster_sha256"]), name in self.by_default)
                 for name, params in self.modules.items()}
 
 
@@ -65,7 +66,7 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
     results, suspect = {}, False
     for name, one in request.comparisons().items():
         node: NodeState = kernel
-        if path := one.params["saves"]:
+        if path := one.params.saves:
             # A node compiles each import in each run, and does not need these.
             from ansible_collections.metal.nodenet.plugins.module_utils.audit.incomplete import audit_incomplete
             from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState

@@ -23,24 +23,24 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 
 #: The key under which a result has the module's warnings. The action plugin, which displays and records them, does not
 #: get those of ``AnsibleModule.warn`` since ansible-core 2.22.
 WARNINGS = "nodenet_warnings"
 
 
-def run_module(module: AnsibleModule, definition: ModuleDefinition) -> None:
+def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions]) -> None:
     """Run a module that changes rules, and exit with its result or error."""
     # A run creates many small objects and no reference cycles, so garbage collection only costs time.
     gc.disable()
     warnings: list[str] = []
 
     def action() -> dict[str, Any]:
-        options, params = RunOptions.from_params(module.params, module.check_mode), with_one_file(module.params)
+        options = definition.options.from_params(with_one_file(module.params), module.check_mode)
         context = RunContext(options, definition.tables)
         try:
-            result = run_session(definition, params, context)
+            result = run_session(definition, options, context)
         finally:
             warnings.extend(printable(text_of(warning)) for warning in context.warnings)
         return result.to_json(findings_of(definition.name, result) if options.check_mode and result.summary else None)

@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView, pool_networks
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, merge_subjects
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, NFTABLES, ProxyOptions
@@ -27,13 +28,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_
 _Result = TypeVar("_Result", Finding, Cause)
 
 
-def diagnose(found: Detection, cluster: Cluster, context: RunContext, changing: Collection[str]) -> list[Finding]:
+def diagnose(found: Detection[ProxyParams], cluster: Cluster, context: RunContext,
+             changing: Collection[str]) -> list[Finding]:
     """Return the findings. Raises ``NetfilterError`` and ``ValueError`` for invalid input.
 
     ``found``: the options of ``kube_nat_chains``. ``changing``: the services that have changed during the audit.
     """
     options = options_for(found.params, cluster, context)
-    pools, mode = pool_networks(found.objects or ()), found.params["mode"]
+    pools, mode = pool_networks(found.objects or ()), found.params.mode
     findings = node_findings(context, mode)
     for family in (family for family in context.families() if cluster.ports[family]):
         try:

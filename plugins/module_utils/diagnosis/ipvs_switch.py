@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import NETWORK_POLICY, judge
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView, pool_networks
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.desired import ipvs_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import cluster_for, options_for
@@ -61,18 +62,18 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
 
 
-def check_ipvs_node(params: dict[str, Any], objects: Sequence[Any], context: RunContext,
+def check_ipvs_node(params: ProxyParams, objects: Sequence[Any], context: RunContext,
                     warnings: list[str]) -> Iterator[Result]:
     """Yield the results of all checks; see ``check_node``."""
     node = context.node
-    yield from common_findings(params["layout"], node)
+    yield from common_findings(params.layout, node)
     params = with_nftables_version(params)
     cluster = cluster_for(params, objects, warnings)
     options, pools = options_for(params, cluster, context), pool_networks(objects)
     yield from unknown_addresses(options)
     yield from forwarding_findings()
     # kube-proxy has deleted the servers of other programs already, unless they are excluded.
-    excluded = [parse_network(one) for one in params["exclude_cidrs"]]
+    excluded = [parse_network(one) for one in params.exclude_cidrs]
     foreign = {key for key in node.virtual_servers() or () if not split_key(key)[1] or any(
         one.contains(parse_address(split_key(key)[1])) for one in excluded)}
     for family in (one for one in context.families() if cluster.ports[one]):
@@ -86,7 +87,7 @@ def check_ipvs_node(params: dict[str, Any], objects: Sequence[Any], context: Run
             yield from _traffic(before, NodeView(node, _without_ipvs(before, node), cluster, options, NFTABLES, pools))
         except NetfilterError as error:
             yield NotChecked("firewall", f"the rules of this node cannot be evaluated: {error}")
-    yield from server_findings(params["scheduler"], foreign)
+    yield from server_findings(params.scheduler, foreign)
 
 
 def _without_ipvs(view: IpvsView, node: NodeState) -> RuleSet:

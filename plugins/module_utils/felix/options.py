@@ -1,34 +1,33 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Options of the modules for Felix's managers, as typed and validated values.
+"""The table of the options of the Calico modules.
 
-Each field is the module option of the same name. To add an option, add a field here, use it in the ``chains.py`` of its
-manager, and add it to ``commands/arguments.py`` and to its documentation in ``plugins/modules``. Options of all
-managers belong to ``CalicoOptions`` and :func:`calico_arguments`, and the doc fragment ``calico`` describes them.
-
-Invalid values raise ``ValueError`` with the option and the value.
+Each field that ``option``, ``detected`` or ``felix_option`` declares is the module option of the same name. The
+argument specs, the detection and the fields of a FelixConfiguration that snapshots keep follow from it.
 """
 
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, fields
-from typing import Any, TypeVar
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, TypedDict
 
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names, values
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import FelixOption, Parameter, felix_option
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import (
     NEWEST,
     CalicoVersion,
     Mark,
     calico_version,
+    is_at_least,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
-
-#: The value of ``calico_version`` that asks for detection. The other options have no value then.
-AUTO = "auto"
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO, detected, option
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 
 INSERT = "insert"
 APPEND = "append"
@@ -43,55 +42,53 @@ DROP = "drop"
 REJECT = "reject"
 DISABLED = "disabled"
 
-DEFAULT_SET_SIZE = 1048576
-DEFAULT_MARK_MASK = "0xffff0000"
 METADATA_ADDRESS = "127.0.0.1"
 METADATA_PORT = 8775
 #: The kernel stores 15 characters and a NUL.
 _INTERFACE_LENGTH = 15
 
 _interface = re.compile(r"[A-Za-z0-9:._+-]+").fullmatch
-_plain_interface = re.compile(r"[A-Za-z0-9_-]{1,15}").fullmatch
-_port_range = re.compile(r"([0-9]{1,5})(?::([0-9]{1,5}))?").fullmatch
-
-_Options = TypeVar("_Options", bound="CalicoOptions")
-
-
-def calico_arguments() -> dict[str, dict[str, Any]]:
-    """Return the argument spec of the options that all managers have."""
-    return {
-        "calico_version": {"type": "str", "default": AUTO},
-        "node_name": {"type": "str"},
-        "rule_hashes": {"type": "bool", "default": True},
-        "insert_mode": {"type": "str", "choices": [INSERT, APPEND]},
-        "dataplane": {"type": "str", "choices": [IPTABLES, BPF]},
-    }
+_short_interface = re.compile(r"[A-Za-z0-9:._+-]{1,15}").fullmatch
+_host = re.compile(r"[a-zA-Z0-9_.-]+").fullmatch
+_SET_SIZE = Parameter("maxIpsetSize", lambda text: int(text, 0), 1048576)
 
 
 @dataclass(frozen=True)
-class CalicoOptions:
+class CalicoOptions(ModuleOptions):
     """Options of all managers."""
 
     #: Such as ``3.33`` or ``3.31.5``.
-    calico_version: str = NEWEST
-    #: Whether jumps go to the head (``insert``) or to the end (``append``) of the built-in chains.
-    insert_mode: str = INSERT
+    calico_version: str = FelixOption("str", NEWEST, {"default": AUTO}).field()
+    #: None for all that the node has.
+    families: Sequence[str] | None = detected("list", None, elements="str", choices=list(FAMILIES))
+    #: Whether jumps go to the head or to the end of the built-in chains.
+    insert_mode: str = felix_option("str", Parameter(
+        "chainInsertMode", values.one_of({"insert": INSERT, "append": APPEND}), INSERT, required=True),
+        choices=[INSERT, APPEND])
     #: Write rule ids, by which Felix recognises its own rules.
-    rule_hashes: bool = True
-    #: ``iptables`` or ``bpf``.
-    dataplane: str = IPTABLES
-
-    def __post_init__(self) -> None:
-        calico_version(self.calico_version)
-        _check_choice("insert_mode", self.insert_mode, (INSERT, APPEND))
-        _check_choice("dataplane", self.dataplane, (IPTABLES, BPF))
+    rule_hashes: bool = option("bool", True)
+    dataplane: str = felix_option("str", Parameter("bpfEnabled", values.flag(BPF, IPTABLES), IPTABLES, IPTABLES),
+                                  choices=[IPTABLES, BPF])
 
     @classmethod
-    def from_params(cls: type[_Options], params: Mapping[str, Any]) -> _Options:
-        """Return the options among a module's parameters. Those without a value get the default."""
-        # random_fully is no module option: it depends on the installed iptables.
-        names = [field.name for field in fields(cls) if field.name != "random_fully"]
-        return cls(**{name: params[name] for name in names if params[name] not in (None, AUTO)})
+    def felix_table(cls) -> dict[str, FelixOption]:
+        """Return the options that correspond to Felix's configuration, by name."""
+        return {name: entry for name, entry in cls.table().items() if isinstance(entry, FelixOption)}
+
+    def check(self) -> None:
+        """Raise ``ValueError`` with the option and its value if one is invalid. That depends on detected values."""
+        calico_version(self.calico_version)
+        for name, entry in self.felix_table().items():
+            value, choices = getattr(self, name), entry.spec.get("choices")
+            if choices and value not in choices:
+                raise ValueError(f"{name}: {short_repr(value)} is not one of {', '.join(choices)}")
+            if value != entry.default and not self.supports(entry):
+                raise ValueError(f"{name}: {short_repr(value)} is not supported by calico_version "
+                                 f"{self.calico_version}")
+
+    def supports(self, entry: FelixOption) -> bool:
+        """Return whether this version of Calico has the parameter of an option. Raises ``ValueError``."""
+        return not entry.since or is_at_least(self.calico_version, entry.since)
 
     @property
     def version(self) -> CalicoVersion:
@@ -111,11 +108,12 @@ class NatOptions(CalicoOptions):
     #: Whether the installed iptables supports ``--random-fully``.
     random_fully: bool = True
     #: Features of iptables that Felix does not use: ``MASQFullyRandom=false,SNATFullyRandom=false``.
-    feature_detect_override: str = ""
+    feature_detect_override: str = felix_option(
+        "str", Parameter("featureDetectOverride", values.overrides_text, "", ""))
 
-    def __post_init__(self) -> None:
-        super().__post_init__()
-        feature_overrides(self.feature_detect_override)
+    def check(self) -> None:
+        super().check()
+        values.feature_overrides(self.feature_detect_override)
 
     @property
     def random_masquerade(self) -> bool:
@@ -128,29 +126,38 @@ class NatOptions(CalicoOptions):
         return self.random_fully and not self._switched_off("SNATFullyRandom")
 
     def _switched_off(self, feature: str) -> bool:
-        return feature_overrides(self.feature_detect_override).get(feature, "").lower() in ("false", "f", "0")
+        return values.feature_overrides(self.feature_detect_override).get(feature, "").lower() in ("false", "f", "0")
 
 
 @dataclass(frozen=True)
 class MasqueradeOptions(NatOptions):
     """Options of ``calico_masq``."""
 
+    pools: Sequence[dict[str, Any]] | None = option("list", elements="dict")
+    hosts: Sequence[object] = option("list", [], elements="raw")
+    allow_empty: bool = option("bool", False)
+    #: Destinations that are not masqueraded.
+    exclusions: str = felix_option("str", Parameter(
+        "natOutgoingExclusions", values.one_of({"ippoolsonly": POOLS_ONLY, "ippoolsandhostips": POOLS_AND_HOSTS}),
+        POOLS_ONLY, POOLS_ONLY), since="3.31", sign=(names.NAT_OUTGOING, names.ALL_HOSTS),
+        choices=[POOLS_ONLY, POOLS_AND_HOSTS])
     #: IPv4 source address of masqueraded packets; empty for the address of the outgoing interface.
-    nat_outgoing_address: str = ""
+    nat_outgoing_address: str = felix_option("str", Parameter("natOutgoingAddress", values.ipv4_address, "", ""),
+                                             sign=(names.NAT_OUTGOING, " -j SNAT "))
     #: Source ports for TCP and UDP: ``32768:65535`` or a single port; empty or 0 for any.
-    nat_port_range: int | str = ""
+    nat_port_range: int | str = felix_option("str", Parameter("natPortRange", values.ports_text, "", ""),
+                                             sign=(names.NAT_OUTGOING, " -p tcp "))
     #: Masquerade only packets that leave through this interface. A ``+`` at the end matches any rest. Empty: all.
-    interface_filter: str = ""
-    #: Destinations that are not masqueraded: ``pools`` or ``pools_and_hosts``.
-    exclusions: str = POOLS_ONLY
-    max_ipset_size: int = DEFAULT_SET_SIZE
+    interface_filter: str = felix_option("str", Parameter(
+        "iptablesNATOutgoingInterfaceFilter", values.matching(_short_interface), "", ""),
+        sign=(names.NAT_OUTGOING, " -o "))
+    external_nodes: Sequence[str] = felix_option("list", Parameter(
+        "externalNodesList", values.network_list, [], [], required=True, other_name="externalnodescidrlist"),
+        elements="str")
+    max_ipset_size: int = felix_option("int", _SET_SIZE)
 
-    def __post_init__(self) -> None:
-        super().__post_init__()
-        _check_choice("exclusions", self.exclusions, (POOLS_ONLY, POOLS_AND_HOSTS))
-        if self.exclusions == POOLS_AND_HOSTS and not self.version.has_exclusions:
-            raise ValueError(f"exclusions: {short_repr(self.exclusions)} is not supported by calico_version "
-                             f"{self.calico_version}")
+    def check(self) -> None:
+        super().check()
         _check_set_size(self.max_ipset_size)
         _check_interface_filter(self.interface_filter)
         if self.nat_outgoing_address and not _is_ipv4(self.nat_outgoing_address):
@@ -164,7 +171,7 @@ class MasqueradeOptions(NatOptions):
         """The first and the last source port, None for any."""
         if self.nat_port_range in ("", None):
             return None
-        ports = port_range("nat_port_range", self.nat_port_range)
+        ports = values.port_range("nat_port_range", self.nat_port_range)
         return ports if ports[1] else None
 
     @property
@@ -177,13 +184,19 @@ class MasqueradeOptions(NatOptions):
 class FloatingIPOptions(NatOptions):
     """Options of ``floating_ip``."""
 
+    mappings: Sequence[object] | None = option("list", elements="dict", options={
+        "external": {"type": "str", "required": True}, "internal": {"type": "str", "required": True},
+        "endpoint": {"type": "str"}})
+    objects: Sequence[dict[str, Any]] | None = option("list", elements="dict")
+    allow_empty: bool = option("bool", False)
     #: False leaves only the floating IPs of OpenStack.
-    enabled: bool = True
+    enabled: bool = FelixOption("bool", True, {}, sign=(names.FIP_SNAT, "")).field()
     #: IPv4 address of OpenStack's metadata server: ``ADDRESS`` or ``ADDRESS:PORT``. Empty: no rule.
-    metadata_address: str = ""
+    metadata_address: str = FelixOption("str", "", {}, sign=(names.PREROUTING, " -j DNAT ")).field()
+    conntrack_cleanup: bool = option("bool", True)
 
-    def __post_init__(self) -> None:
-        super().__post_init__()
+    def check(self) -> None:
+        super().check()
         self.metadata_target()
 
     def metadata_target(self) -> str:
@@ -193,7 +206,7 @@ class FloatingIPOptions(NatOptions):
             return ""
         address, colon, port = text.partition(":")
         try:
-            low, high = port_range("metadata_address", port) if colon else (METADATA_PORT, METADATA_PORT)
+            low, high = values.port_range("metadata_address", port) if colon else (METADATA_PORT, METADATA_PORT)
             valid = _is_ipv4(address) and 0 < low == high
         except ValueError:
             valid = False
@@ -206,97 +219,74 @@ class FloatingIPOptions(NatOptions):
 class ServiceLoopOptions(CalicoOptions):
     """Options of ``service_loop_block``."""
 
-    #: ``drop``, ``reject``, or ``disabled`` for a chain without rules.
-    action: str = DROP
+    cidrs: Sequence[str] | None = option("list", elements="str")
+    bgp_configuration: object = option("raw")
+    pools: Sequence[object] = option("list", [], elements="raw")
+    allow_empty: bool = option("bool", False)
+    #: ``disabled`` gives a chain without rules.
+    action: str = felix_option("str", Parameter(
+        "serviceLoopPrevention", values.one_of({name: name for name in (DROP, REJECT, DISABLED)}), DROP, DISABLED),
+        sign=(names.CIDR_BLOCK, " -j REJECT"), choices=[DROP, REJECT, DISABLED])
     #: Fail instead of warn if a range overlaps an IP pool or contains an address of the node.
-    strict: bool = False
+    strict: bool = option("bool", False)
 
-    def __post_init__(self) -> None:
-        super().__post_init__()
-        _check_choice("action", self.action, (DROP, REJECT, DISABLED))
+
+class HostAddress(TypedDict):
+    """An address of the node."""
+
+    address: str
+    interface: str
 
 
 @dataclass(frozen=True)
 class HostIPOptions(CalicoOptions):
     """Options of ``calico_host_ips``."""
 
+    addresses: Sequence[HostAddress] | None = option("list", elements="dict", options={
+        "address": {"type": "str", "required": True}, "interface": {"type": "str", "required": True}})
     #: Prefixes of the names of pod interfaces, whose addresses are not the host's.
-    workload_prefixes: Sequence[str] = ("cali",)
+    workload_prefixes: Sequence[str] = felix_option(
+        "list", Parameter("interfacePrefix", values.prefix_list, ["cali"], required=True), elements="str")
     #: Names of other interfaces to leave out, or ``/regular expression/`` for a part of the name.
-    exclude_interfaces: Sequence[str] = ("kube-ipvs0",)
+    exclude_interfaces: Sequence[str] = felix_option(
+        "list", Parameter("interfaceExclude", values.interface_list, ["kube-ipvs0"], []), elements="str")
     #: Also program the chains for kube-proxy's IPVS mode.
-    forward_check: bool = False
+    forward_check: bool = detected("bool", False)
     #: The bits of the packet mark that Felix may use.
-    iptables_mark_mask: str = DEFAULT_MARK_MASK
+    iptables_mark_mask: str = felix_option(
+        "str", Parameter("iptablesMarkMask", values.mask_text, values.DEFAULT_MARK_MASK, required=True))
     #: Whether Calico encrypts the traffic between nodes, for which it needs one of these bits.
-    wireguard: bool = False
+    wireguard: bool = detected("bool", False)
     #: Node ports: single ports and ranges ``MIN:MAX``.
-    nodeport_ranges: Sequence[int | str] = ("30000:32767",)
-    max_ipset_size: int = DEFAULT_SET_SIZE
+    nodeport_ranges: Sequence[int | str] = felix_option(
+        "list", Parameter("kubeNodePortRanges", values.port_list, ["30000:32767"], []), elements="str")
+    max_ipset_size: int = felix_option("int", _SET_SIZE)
 
-    def __post_init__(self) -> None:
-        super().__post_init__()
+    def check(self) -> None:
+        super().check()
         _check_set_size(self.max_ipset_size)
         for prefix in self.workload_prefixes:
-            if not isinstance(prefix, str) or not _plain_interface(prefix):
+            if not isinstance(prefix, str) or not values.plain_interface(prefix):
                 raise ValueError(f"workload_prefixes: {short_repr(prefix)} is not a prefix of an interface name")
             if self.forward_check and len(prefix) >= _INTERFACE_LENGTH:
                 raise ValueError(f"workload_prefixes: {short_repr(prefix)} is too long for a rule, which adds a +")
         for text in self.exclude_interfaces:
-            interface_pattern(text)
+            values.interface_pattern(text)
         for ports in self.nodeport_ranges:
-            port_range("nodeport_ranges", ports)
+            values.port_range("nodeport_ranges", ports)
         if self.forward_check and not self.no_endpoint_mark.value:
             raise ValueError(f"iptables_mark_mask: {short_repr(self.iptables_mark_mask)} has too few bits")
 
     @property
     def no_endpoint_mark(self) -> Mark:
         """The mark of packets that come from no Calico endpoint."""
-        return self.version.no_endpoint_mark(mark_mask(self.iptables_mark_mask), self.wireguard)
+        return self.version.no_endpoint_mark(values.mark_mask(self.iptables_mark_mask), self.wireguard)
 
     def is_host_interface(self, name: str) -> bool:
         """Return whether the addresses of an interface belong to the host."""
         if name.startswith(tuple(self.workload_prefixes)):
             return False
-        return not any(interface_pattern(text).search(name) for text in self.exclude_interfaces)
-
-
-def port_range(option: str, value: int | str) -> tuple[int, int]:
-    """Return the first and the last port of ``80``, ``"80"`` or ``"80:90"``. Port 0 is valid."""
-    match = _port_range(str(value)) if isinstance(value, (int, str)) and not isinstance(value, bool) else None
-    low = int(match.group(1)) if match else 1
-    high = int(match.group(2) or low) if match else 0
-    if not low <= high <= 65535:
-        raise ValueError(f"{option}: {short_repr(value)} is not a port or a range MIN:MAX of ports from 0 to 65535")
-    return low, high
-
-
-def feature_overrides(text: str) -> dict[str, str]:
-    """Return the entries of ``feature_detect_override`` by feature. Raises ``ValueError``."""
-    values = {}
-    for entry in filter(None, text.split(",")):
-        feature, equals, value = entry.partition("=")
-        if not equals:
-            raise ValueError(f"feature_detect_override: {short_repr(entry)} is not NAME=true or NAME=false")
-        values[feature] = value
-    return values
-
-
-def mark_mask(text: str) -> int:
-    """Return the value of ``iptables_mark_mask``. Raises ``ValueError``."""
-    try:
-        value = int(text, 0)
-    except ValueError:
-        value = 0
-    if not 0 < value <= 0xFFFFFFFF or value & (value - 1) == 0:
-        raise ValueError(f"iptables_mark_mask: {short_repr(text)} is not a number of 32 bits such as "
-                         f"{DEFAULT_MARK_MASK}, with at least two bits set")
-    return value
-
-
-def _check_choice(option: str, value: object, choices: Sequence[str]) -> None:
-    if value not in choices:
-        raise ValueError(f"{option}: {short_repr(value)} is not one of {', '.join(choices)}")
+        return not any(values.interface_pattern(text).search(name) for text in self.exclude_interfaces)
 
 
 def _check_set_size(value: object) -> None:
@@ -319,14 +309,21 @@ def _is_ipv4(text: object) -> bool:
         return False
 
 
-def interface_pattern(text: str) -> re.Pattern[str]:
-    """Return the pattern of an entry of ``exclude_interfaces``. Raises ``ValueError``."""
-    if isinstance(text, str) and len(text) > 2 and text.startswith("/") and text.endswith("/"):
-        try:
-            return re.compile(text[1:-1])
-        except re.error as error:
-            raise ValueError(f"exclude_interfaces: {short_repr(text)} is not a regular expression: {error}") from None
-    if not isinstance(text, str) or not _plain_interface(text):
-        raise ValueError(f"exclude_interfaces: {short_repr(text)} is neither an interface name nor a /regular "
-                         "expression/")
-    return re.compile(rf"\A{re.escape(text)}\Z")
+#: The parameters that are not the value of a single option.
+_OTHER_PARAMETERS = (
+    Parameter("", str, "", "", other_name="calicoversion"),
+    Parameter("", str, "", "", other_name="clustertype"),
+    Parameter("", values.matching(_host), "", other_name="felixhostname"),
+    Parameter("floatingIPs", values.one_of({"enabled": True, "disabled": False}), False, False),
+    Parameter("ipv6Support", values.flag(True, False), True, False),
+    Parameter("metadataAddr", values.matching(_host), METADATA_ADDRESS, "", required=True),
+    Parameter("metadataPort", values.port_number, METADATA_PORT, 0, required=True),
+    # The default depends on the version.
+    Parameter("nftablesMode", values.one_of({name: name for name in ("auto", "enabled", "disabled")}), ""),
+    Parameter("wireguardEnabled", values.flag(True, False), False, False),
+    Parameter("wireguardEnabledV6", values.flag(True, False), False, False),
+)
+#: All parameters that are read, by their names in lower case.
+PARAMETERS = {parameter.name: parameter for parameter in (*_OTHER_PARAMETERS, *(
+    entry.parameter for options in (MasqueradeOptions, FloatingIPOptions, ServiceLoopOptions, HostIPOptions)
+    for entry in options.felix_table().values() if entry.parameter))}

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import (
@@ -13,19 +13,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
     describe_missing,
     kinds_read,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-
-#: For options from the FelixConfiguration: a chain, and a text that its rules have only if the option is set.
-_SIGNS_OF_OPTIONS = {
-    "nat_outgoing_address": (names.NAT_OUTGOING, " -j SNAT "),
-    "nat_port_range": (names.NAT_OUTGOING, " -p tcp "),
-    "interface_filter": (names.NAT_OUTGOING, " -o "),
-    "exclusions": (names.NAT_OUTGOING, names.ALL_HOSTS),
-    "enabled": (names.FIP_SNAT, ""),
-    "metadata_address": (names.PREROUTING, " -j DNAT "),
-    "action": (names.CIDR_BLOCK, " -j REJECT"),
-}
 
 
 def has_rule(context: RunContext, chain: str, text: str = "") -> bool:
@@ -34,29 +23,30 @@ def has_rule(context: RunContext, chain: str, text: str = "") -> bool:
                for rule in rules.dump.tables[name].chains.get(chain, ()))
 
 
-def refuse_loss(params: Mapping[str, Any], context: RunContext, option: str, objects: Sequence[Any],
+def refuse_loss(options: CalicoOptions, context: RunContext, option: str, objects: Sequence[Any],
                 kinds: Sequence[str], sign: tuple[str, str], consequence: str) -> None:
     """Raise ``MissingKindError`` if none of the kinds was read, and the node has rules that come from them.
 
     ``option``: the option that has the objects, unless they are from the cluster file. ``sign``: chain and text of
     such a rule, for :func:`has_rule`.
     """
-    if params["state"] != "present" or params.get("allow_empty") or not kinds_read(objects).isdisjoint(kinds):
+    if options.state != "present" or options.allow_empty or not kinds_read(objects).isdisjoint(kinds):
         return
     if has_rule(context, *sign):
-        source = f"cluster: {params['cluster']}" if params["cluster"] else f"{option}: the list"
+        source = f"cluster: {options.cluster}" if options.cluster else f"{option}: the list"
         raise MissingKindError(describe_missing(source, kinds[:1]), consequence)
 
 
-def refuse_lost_options(params: Mapping[str, Any], context: RunContext, objects: Sequence[Any],
-                        defaulted: Iterable[str]) -> None:
+def refuse_lost_options(options: CalicoOptions, context: RunContext, objects: Sequence[Any],
+                        defaulted: Collection[str]) -> None:
     """Raise ``MissingKindError`` if no FelixConfiguration was read, and the node's rules show one of these options."""
-    for option in defaulted:
-        if option in _SIGNS_OF_OPTIONS:
-            refuse_loss(params, context, "cluster", objects, ("FelixConfiguration",), _SIGNS_OF_OPTIONS[option],
-                        f"The rules of this node need the option {option}, and this run would reset it to its default")
+    for name, entry in options.felix_table().items():
+        if entry.sign and name in defaulted:
+            refuse_loss(options, context, "cluster", objects, ("FelixConfiguration",), entry.sign,
+                        f"The rules of this node need the option {name}, and this run would reset it to its default")
 
 
-def options_set_by_task(params: Mapping[str, Any]) -> list[str]:
+def options_set_by_task(options: CalicoOptions) -> list[str]:
     """Return the options that a later task resets by leaving them out, although the node's rules show them."""
-    return [option for option in _SIGNS_OF_OPTIONS if option != "enabled" and params.get(option) is not None]
+    return [name for name, entry in options.felix_table().items()
+            if entry.sign and name != "enabled" and name not in options.unset]

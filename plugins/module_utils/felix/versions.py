@@ -41,8 +41,6 @@ class CalicoVersion(NamedTuple):
     network_pools_id: str
     #: That set leaves out pools that only load balancers use.
     excludes_lb_only: bool
-    #: Packets to hosts can be excluded from masquerading.
-    has_exclusions: bool
     #: The jump from POSTROUTING in nat is always the last rule, whatever the insert mode.
     postrouting_jump_last: bool
     #: eBPF dataplane: the mark of packets to masquerade.
@@ -72,20 +70,12 @@ def calico_version(text: str) -> CalicoVersion:
 
     Raises ``ValueError`` if the text is not a version number or the version is not supported.
     """
-    # YAML reads 3.30 as the number 3.3.
-    match = _version("3.30" if text == "3.3" else text) if isinstance(text, str) else None
-    minor = int(match.group(1)) if match else 0
-    if match is None or not _OLDEST_MINOR <= minor <= _NEWEST_MINOR:
-        raise ValueError(
-            f"calico_version: {short_repr(text)} is not a version from 3.{_OLDEST_MINOR} to 3.{_NEWEST_MINOR}, "
-            "with or without a patch"
-        )
-    release = (minor, int(match.group(2)) if match.group(2) else _NEWEST_PATCH)
+    release = _release(text)
+    minor = release[0]
     network_pools = _has(release, _NETWORK_POOLS)
     return CalicoVersion(
         network_pools_id=names.NETWORK_POOLS if network_pools else names.ALL_POOLS,
         excludes_lb_only=network_pools,
-        has_exclusions=minor >= 31,
         postrouting_jump_last=_has(release, _POSTROUTING_JUMP_LAST),
         bpf_outgoing=_bpf_outgoing(minor),
         bpf_loopback=Mark(0x3600000, 0x3F00000) if minor >= 23 else None,
@@ -104,6 +94,24 @@ def supported_version(text: str) -> str | None:
     if release < (3, _OLDEST_MINOR):
         return f"3.{_OLDEST_MINOR}"
     return NEWEST if release > (3, _NEWEST_MINOR) else f"3.{found[2]}{found[3] or ''}"
+
+
+def is_at_least(text: str, first: str) -> bool:
+    """Return whether a version is the minor version ``first`` or a later one. Raises ``ValueError``."""
+    return _release(text)[0] >= _release(first)[0]
+
+
+def _release(text: str) -> tuple[int, int]:
+    """Return the minor version and the patch."""
+    # YAML reads 3.30 as the number 3.3.
+    match = _version("3.30" if text == "3.3" else text) if isinstance(text, str) else None
+    minor = int(match.group(1)) if match else 0
+    if match is None or not _OLDEST_MINOR <= minor <= _NEWEST_MINOR:
+        raise ValueError(
+            f"calico_version: {short_repr(text)} is not a version from 3.{_OLDEST_MINOR} to 3.{_NEWEST_MINOR}, "
+            "with or without a patch"
+        )
+    return minor, int(match.group(2)) if match.group(2) else _NEWEST_PATCH
 
 
 def _has(release: tuple[int, int], since: tuple[tuple[int, int], ...]) -> bool:

@@ -1,43 +1,63 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The argument spec of the module ``kube_nat_chains``."""
+"""The options of the module ``kube_nat_chains``."""
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, TypedDict
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import AUTO
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import MODES
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO, detected, option
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+
+_DETECT_LOCAL = {
+    "mode": {"type": "str", "choices": ["cluster_cidr", "node_cidr", "bridge_interface", "interface_prefix"],
+             "default": "cluster_cidr"},
+    "cidrs": {"type": "list", "elements": "str", "default": []},
+    "interface": {"type": "str"},
+}
 
 
-def proxy_arguments() -> dict[str, dict[str, Any]]:
-    """Return the part of the argument spec that no other module has."""
-    detect_local = {
-        "mode": {"type": "str", "choices": ["cluster_cidr", "node_cidr", "bridge_interface", "interface_prefix"],
-                 "default": "cluster_cidr"},
-        "cidrs": {"type": "list", "elements": "str", "default": []},
-        "interface": {"type": "str"},
-    }
-    return {
-        "services": {"type": "list", "elements": "dict"},
-        "endpoint_slices": {"type": "list", "elements": "dict"},
-        "node_name": {"type": "str"},
-        "node_labels": {"type": "dict"},
-        "node_addresses": {"type": "list", "elements": "str"},
-        "mode": {"type": "str", "choices": [AUTO, *MODES], "default": AUTO},
-        "layout": {"type": "str", "default": AUTO},
-        "detect_local": {"type": "dict", "options": detect_local},
-        "masquerade_all": {"type": "bool"},
-        "masquerade_bit": {"type": "int"},
-        "foreign_mark_mask": {"type": "str", "default": "0x0"},
-        "random_fully": {"type": "str", "choices": ["auto", "enabled", "disabled"], "default": "auto"},
-        "nodeport_addresses": {"type": "list", "elements": "str"},
-        "localhost_nodeports": {"type": "bool"},
-        "tcp_be_liberal": {"type": "bool"},
-        "provide_mark_drop": {"type": "bool", "default": False},
-        "allowed_external_ips": {"type": "list", "elements": "str"},
-        "conntrack_cleanup": {"type": "bool", "default": True},
-        "review": {"type": "bool", "default": False},
-        "allow_empty": {"type": "bool", "default": False},
-    }
+class DetectLocal(TypedDict):
+    """How to recognise traffic from pods."""
+
+    mode: str
+    cidrs: Sequence[str] | None
+    interface: str | None
+
+
+@dataclass(frozen=True)
+class ProxyParams(ModuleOptions):
+    """What a task asks for. ``ProxyOptions`` combines it with the node. Detected options have kube-proxy's defaults."""
+
+    services: Sequence[dict[str, Any]] | None = option("list", elements="dict")
+    endpoint_slices: Sequence[dict[str, Any]] | None = option("list", elements="dict")
+    node_labels: Mapping[str, Any] | None = option("dict")
+    node_addresses: Sequence[str] | None = option("list", elements="str")
+    mode: str = option("str", AUTO, choices=[AUTO, *MODES])
+    layout: str = option("str", AUTO)
+    detect_local: DetectLocal | None = detected("dict", None, options=_DETECT_LOCAL)
+    masquerade_all: bool = detected("bool", False)
+    masquerade_bit: int = detected("int", 14)
+    foreign_mark_mask: str = option("str", "0x0")
+    random_fully: str = option("str", AUTO, choices=[AUTO, "enabled", "disabled"])
+    nodeport_addresses: Sequence[str] = detected("list", [], elements="str")
+    localhost_nodeports: bool = detected("bool", True)
+    tcp_be_liberal: bool | None = option("bool")
+    provide_mark_drop: bool = option("bool", False)
+    allowed_external_ips: Sequence[str] | None = option("list", elements="str")
+    conntrack_cleanup: bool = option("bool", True)
+    review: bool = option("bool", False)
+    allow_empty: bool = option("bool", False)
+    #: Only IPVS mode has these three. They are always detected.
+    scheduler: str = "rr"
+    strict_arp: bool = False
+    exclude_cidrs: Sequence[str] = ()
+
+    @property
+    def pod_cidrs(self) -> Sequence[str]:
+        """The networks that ``detect_local`` names."""
+        return (self.detect_local["cidrs"] or ()) if self.detect_local else ()

@@ -10,6 +10,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import node_name_of
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, REWRITE, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import (
     options_from_rules,
     versions_from_rules,
@@ -47,30 +48,30 @@ OTHER_NODE_NAME = Code("other-node-name", DRIFT,
                        "Start kube-proxy with the name of the Node object as --hostname-override")
 
 
-def explain_rules(params: Mapping[str, Any], node: NodeState, changes: Sequence[PlannedChange]) -> Differences:
+def explain_rules(params: ProxyParams, node: NodeState, changes: Sequence[PlannedChange]) -> Differences:
     """Return the differences in iptables mode; see :func:`explain_kinds`."""
     changed = [change for change in changes if change]
     current = _current(changed)
-    cause = _flushed(changes) or _other_version(params["layout"], versions_from_rules(current)) or _other_option(
+    cause = _flushed(changes) or _other_version(params.layout, versions_from_rules(current)) or _other_option(
         options_from_rules({one.state.desired.family: "".join(render_desired(one.state.desired).values())
                             for one in changed}), options_from_rules(current))
     return explain_kinds(params, node, summarize_differences(changed, chain_names.chain_titles, _owners), cause,
                          map(is_older_state, changed))
 
 
-def explain_tables(params: Mapping[str, Any], node: NodeState, kinds: Differences,
+def explain_tables(params: ProxyParams, node: NodeState, kinds: Differences,
                    plans: Mapping[str, TablePlan]) -> Differences:
     """Return the differences in nftables mode; see :func:`explain_kinds`. ``plans``: by family."""
     current = {family: plan.before for family, plan in plans.items() if plan and plan.before}
     desired = {family: plan.after for family, plan in plans.items() if plan and plan.after}
     missing = [f"{family} {TABLE}" for family in desired if family not in current]
     cause = FLUSHED.message(f"the table does not exist: {', '.join(missing)}") if missing else (
-        _other_version(params["layout"], versions_from_tables(current.values()))
+        _other_version(params.layout, versions_from_tables(current.values()))
         or _other_option(options_from_tables(desired), options_from_tables(current)))
     return explain_kinds(params, node, kinds, cause, (is_older_table(plan) for plan in plans.values() if plan))
 
 
-def explain_kinds(params: Mapping[str, Any], node: NodeState, kinds: Differences, cause: Finding | None,
+def explain_kinds(params: ProxyParams, node: NodeState, kinds: Differences, cause: Finding | None,
                   are_older: Iterable[bool]) -> Differences:
     """Return the differences by kind, with the names of service ports and of chains that no Service has.
 
@@ -79,14 +80,14 @@ def explain_kinds(params: Mapping[str, Any], node: NodeState, kinds: Differences
     updated them.
     """
     if cause is None or cause.code != FLUSHED.name:
-        cause = _other_name(node_name_of(params["node_name"]), node) or cause
+        cause = _other_name(node_name_of(params.node_name), node) or cause
     if cause:
         return kinds._replace(cause=cause)
     if not all(are_older):
         return kinds
     # Sets that all services share only follow them.
     stale = Differences({STALE: Names.of([name for name in kinds.names if "/" in name] or kinds.names)})
-    return stale if params["saves"] else _with_age(stale, node)
+    return stale if params.saves else _with_age(stale, node)
 
 
 def _other_name(node_name: str, node: NodeState) -> Finding | None:

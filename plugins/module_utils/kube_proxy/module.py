@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import lru_cache, partial
 from typing import Any
 
@@ -18,8 +18,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import AUTO, detect
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.old_options import observed_changes
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import endpoint_chain
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import absent_state
@@ -45,6 +46,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of, parse_address
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, ModuleDefinition
@@ -54,7 +56,7 @@ _LOOPBACK = ("127.0.0.1", "::1")
 _ANY_ADDRESS = {IPV4: "0.0.0.0", IPV6: "::"}
 
 
-def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
+def build(params: ProxyParams, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
     """Return the desired and the absent state for the module's parameters.
 
     ``objects``: those in the cluster file, if the caller has read them.
@@ -62,27 +64,27 @@ def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunCon
     Raises ``ValueError`` and ``NetfilterError`` for invalid input.
     """
     warnings: list[str] = []
-    cluster = cluster_for(params, objects, warnings) if params["state"] in ("present", "rendered") else None
+    cluster = cluster_for(params, objects, warnings) if params.has_desired_state else None
     return provider_for(params, cluster, warnings, context)
 
 
-def cluster_for(params: Mapping[str, Any], objects: Sequence[Any] | None, warnings: list[str]) -> Cluster:
+def cluster_for(params: ProxyParams, objects: Sequence[Any] | None, warnings: list[str]) -> Cluster:
     """Read the cluster that the parameters name. See :func:`build`."""
-    source = ClusterFile.from_params(params)
+    source = ClusterFile.of(params)
     if source is None:
-        objects = [*_of_kind("Service", "services", params["services"] or ()),
-                   *_of_kind("EndpointSlice", "endpoint_slices", params["endpoint_slices"] or ())]
+        objects = [*_of_kind("Service", "services", params.services or ()),
+                   *_of_kind("EndpointSlice", "endpoint_slices", params.endpoint_slices or ())]
         warnings += find_mistakes(objects)
     elif objects is None:
         objects = read_input(source, warnings)
-    cluster = read_cluster(objects, PROXY_VERSIONS[params["layout"]])
-    warnings += _check_kinds(objects, source, params["allow_empty"])
-    if source is None and params["endpoint_slices"] is None and any(cluster.ports.values()):
+    cluster = read_cluster(objects, PROXY_VERSIONS[params.layout])
+    warnings += _check_kinds(objects, source, params.allow_empty)
+    if source is None and params.endpoint_slices is None and any(cluster.ports.values()):
         warnings.append("endpoint_slices is not set, so all services reject connections. Set it to [] if you want that")
     return cluster
 
 
-def provider_for(params: dict[str, Any], cluster: Cluster | None, input_warnings: Sequence[str], context: RunContext,
+def provider_for(params: ProxyParams, cluster: Cluster | None, input_warnings: Sequence[str], context: RunContext,
                  memo: Memo = NO_MEMO) -> Dataplane:
     """Return the states for the module's parameters and a cluster; None for ``state: absent`` and ``gathered``.
 
@@ -90,20 +92,20 @@ def provider_for(params: dict[str, Any], cluster: Cluster | None, input_warnings
     """
     node = context.node
     warnings: list[Message] = [*input_warnings]
-    addresses = _node_addresses(params["node_addresses"], node)
+    addresses = _node_addresses(params.node_addresses, node)
     options = None
     if cluster is not None:
         warnings += cluster.warnings
         options = options_for(params, cluster, context)
-    removes_both = (params["state"], params["mode"]) == ("absent", AUTO)
-    if params["mode"] == NFTABLES or (removes_both and _has_only_nft(context)):
+    removes_both = (params.state, params.mode) == ("absent", AUTO)
+    if params.mode == NFTABLES or (removes_both and _has_only_nft(context)):
         beside_proxy = _runs_beside_proxy(params, context.node)
         tables = table_provider(params, cluster, options, memo, warnings, node, addresses, beside_proxy)
-        if params["state"] == "present" and not beside_proxy:
+        if params.state == "present" and not beside_proxy:
             tables = tables._replace(replaces=rules_provider(params, None, None, memo, warnings, node, addresses))
         return tables
     rules = rules_provider(params, cluster, options, memo, warnings, node, addresses)
-    replaces_tables = params["state"] == "present" or removes_both
+    replaces_tables = params.state == "present" or removes_both
     if replaces_tables and TABLE in node.table_names() and not _runs_beside_proxy(params, context.node):
         rules = rules._replace(replaces=table_provider(params, None, None, memo, warnings, node, addresses))
     return rules
@@ -114,28 +116,52 @@ def _has_only_nft(context: RunContext) -> bool:
     return not find_tool("iptables-save") and bool(find_tool("nft")) and not context.rules_to_remove()
 
 
-def health_check_addresses(params: dict[str, Any], cluster: Cluster, context: RunContext) -> list[str]:
+def health_check_addresses(params: ProxyParams, cluster: Cluster, context: RunContext) -> list[str]:
     """Return the addresses that answer the health checks of load balancers: those of node ports."""
     options = options_for(params, cluster, context)
     return [address for family in FAMILIES for address in (
         options.nodeport_ips(family) if options.nodeport_networks(family) else [_ANY_ADDRESS[family]])]
 
 
-def facts(params: dict[str, Any], node: NodeState) -> object:
+def facts(params: ProxyParams, node: NodeState) -> object:
     """Return what the result of a run depends on besides parameters and rules. Does not read the cluster."""
-    replaces_tables = params["mode"] != NFTABLES and TABLE in node.table_names()
-    return [_node_addresses(params["node_addresses"], node), _tcp_be_liberal(params["tcp_be_liberal"], node),
+    replaces_tables = params.mode != NFTABLES and TABLE in node.table_names()
+    return [_node_addresses(params.node_addresses, node), _tcp_be_liberal(params.tcp_be_liberal, node),
             node.hostname(), other_proxies(node), replaces_tables]
 
 
-def review(found: Detection, context: RunContext, plans: Sequence[DataplanePlan]) -> dict[str, Any]:
+def review(found: Detection[ProxyParams], context: RunContext, plans: Sequence[DataplanePlan]) -> dict[str, Any]:
     """Return the result ``review``, with the values of the Node object that the rules depend on."""
     params, cluster, node = found.params, None, {}
-    if params["state"] == "present":
-        cluster = with_placeholders(cluster_for(params, found.objects, []), node_name_of(params["node_name"]))
+    if params.state == "present":
+        cluster = with_placeholders(cluster_for(params, found.objects, []), node_name_of(params.node_name))
         options = options_for(params, cluster, context)
         node = {"name": options.node_name, "zone": options.zone, "addresses": dict(options.node_ips)}
     return {**review_of(provider_for(params, cluster, [], context), context, plans), "node": node}
+
+
+def needed_kinds(found: Detection[ProxyParams], read: set[str], _context: RunContext) -> Iterator[str]:
+    """Yield the kinds without which an audit has no verdict."""
+    yield from ("Service", "EndpointSlice")
+    if "Node" not in read and _depends_on_node(found.params, found.objects or ()):
+        yield "Node"
+
+
+def _depends_on_node(params: ProxyParams, objects: Sequence[Any]) -> bool:
+    """Return whether kube-proxy's rules depend on the address or the zone in the Node object."""
+    if PRIMARY in (params.nodeport_addresses or ([PRIMARY] if params.mode == NFTABLES else ())):
+        return True
+    for item in _mappings(objects):
+        if any(spec.get("loadBalancerSourceRanges") for spec in _mappings([item.get("spec")])):
+            return True
+        if params.node_labels is None and any(one.get("hints") for one in _mappings(item.get("endpoints"))):
+            return True
+    return False
+
+
+def _mappings(values: Any) -> list[dict[str, Any]]:
+    """Return the dictionaries in a list. The module reports other values."""
+    return [value for value in values if isinstance(value, dict)] if isinstance(values, list) else []
 
 
 # --- parameters ---
@@ -160,19 +186,19 @@ def _check_kinds(objects: Sequence[Any], source: ClusterFile | None, allow_empty
     return []
 
 
-def options_for(params: dict[str, Any], cluster: Cluster, context: RunContext) -> ProxyOptions:
+def options_for(params: ProxyParams, cluster: Cluster, context: RunContext) -> ProxyOptions:
     """Convert the module's parameters, with defaults from the Node object and the node."""
-    on_node = params["state"] != "rendered"
-    if not on_node and params["node_addresses"] is None and params["nodeport_addresses"] not in ([], [PRIMARY]):
+    on_node = params.state != "rendered"
+    if not on_node and params.node_addresses is None and params.nodeport_addresses not in ([], [PRIMARY]):
         raise NetfilterError("node_addresses: state rendered does not read the addresses of a node, but "
                              "nodeport_addresses needs them. Set node_addresses")
-    node_name = node_name_of(params["node_name"])
+    node_name = node_name_of(params.node_name)
     node = cluster.nodes.get(node_name)
     zone = node.zone if node else ""
-    if params["node_labels"] is not None:
-        zone = str(params["node_labels"].get(ZONE_LABEL, ""))
-    detect_local = params["detect_local"] or {"mode": "cluster_cidr", "cidrs": [], "interface": None}
-    cidrs = detect_local["cidrs"] or ()
+    if params.node_labels is not None:
+        zone = str(params.node_labels.get(ZONE_LABEL, ""))
+    detect_local = params.detect_local or {"mode": "cluster_cidr", "cidrs": [], "interface": None}
+    cidrs = params.pod_cidrs
     if detect_local["mode"] == "node_cidr" and not cidrs:
         cidrs = _pod_cidrs(node_name, cluster.nodes)
     return ProxyOptions(
@@ -180,19 +206,19 @@ def options_for(params: dict[str, Any], cluster: Cluster, context: RunContext) -
         node_name=node_name,
         zone=zone,
         node_ips=node.node_ips if node else {},
-        local_addresses=_node_addresses(params["node_addresses"], context.node),
-        nodeport_addresses=params["nodeport_addresses"],
-        localhost_nodeports=params["localhost_nodeports"],
+        local_addresses=_node_addresses(params.node_addresses, context.node),
+        nodeport_addresses=params.nodeport_addresses,
+        localhost_nodeports=params.localhost_nodeports,
         detect_local=detect_local["mode"],
         cidrs=cidrs,
         interface=detect_local["interface"] or "",
-        masquerade_all=params["masquerade_all"],
-        masquerade_bit=params["masquerade_bit"],
-        random_fully=params["random_fully"] != "disabled",
-        tcp_be_liberal=_tcp_be_liberal(params["tcp_be_liberal"], context.node),
-        provide_mark_drop=params["provide_mark_drop"],
-        allowed_external_ips=params["allowed_external_ips"],
-        foreign_mark_mask=_mask(params["foreign_mark_mask"]),
+        masquerade_all=params.masquerade_all,
+        masquerade_bit=params.masquerade_bit,
+        random_fully=params.random_fully != "disabled",
+        tcp_be_liberal=_tcp_be_liberal(params.tcp_be_liberal, context.node),
+        provide_mark_drop=params.provide_mark_drop,
+        allowed_external_ips=params.allowed_external_ips,
+        foreign_mark_mask=_mask(params.foreign_mark_mask),
         is_programmed=partial(_is_programmed, lru_cache(maxsize=None)(partial(_proxy_chains, params, context))),
     )
 
@@ -202,7 +228,7 @@ def _is_programmed(chains: Callable[[], frozenset[str] | None], *endpoint: str) 
     return found is None or endpoint_chain(*endpoint) in found
 
 
-def _proxy_chains(params: Mapping[str, Any], context: RunContext) -> frozenset[str] | None:
+def _proxy_chains(params: ProxyParams, context: RunContext) -> frozenset[str] | None:
     """Return the chains of a kube-proxy that this run does not replace; None if there is none."""
     if not _runs_beside_proxy(params, context.node):
         return None
@@ -210,10 +236,10 @@ def _proxy_chains(params: Mapping[str, Any], context: RunContext) -> frozenset[s
                      for name in one.dump.tables["nat"].chains)
 
 
-def _runs_beside_proxy(params: Mapping[str, Any], node: NodeState) -> bool:
+def _runs_beside_proxy(params: ProxyParams, node: NodeState) -> bool:
     """Return whether the rules are compared with those of a kube-proxy."""
-    return params["state"] == "present" and bool(
-        params["saves"] or (not params["takeover"] and node.programs(PROXY_PROGRAMS)))
+    return params.state == "present" and bool(
+        params.saves or (not params.takeover and node.programs(PROXY_PROGRAMS)))
 
 
 def _pod_cidrs(node_name: str, nodes: Mapping[str, Node]) -> Sequence[str]:
@@ -226,7 +252,7 @@ def _pod_cidrs(node_name: str, nodes: Mapping[str, Node]) -> Sequence[str]:
     return node.pod_cidrs
 
 
-def _node_addresses(given: list[str] | None, node: NodeState) -> list[str]:
+def _node_addresses(given: Sequence[str] | None, node: NodeState) -> list[str]:
     """Return the given addresses in canonical form and loopback addresses; by default those of the node."""
     if given is None:
         return node.addresses() or list(_LOOPBACK)
@@ -247,5 +273,6 @@ def _mask(text: str) -> int:
         raise NetfilterError(f"foreign_mark_mask: {short_repr(text)} is not a number such as 0xffff0000") from None
 
 
-KUBE_NAT_CHAINS = ModuleDefinition("kube_nat_chains", TABLES, build, partial(absent_state, shared_with_kubelet=True),
-                                   detect, facts, review, observed_changes)
+KUBE_NAT_CHAINS = ModuleDefinition(
+    "kube_nat_chains", ProxyParams, TABLES, build, partial(absent_state, shared_with_kubelet=True), detect,
+    needed_kinds, refuses_empty=True, facts=facts, review=review, observed_changes=observed_changes)

@@ -5,12 +5,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import (
     FORWARD,
@@ -38,7 +38,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state imp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 
-def rules_provider(params: Mapping[str, Any], cluster: Cluster | None, options: ProxyOptions | None, memo: Memo,
+def rules_provider(params: ProxyParams, cluster: Cluster | None, options: ProxyOptions | None, memo: Memo,
                    warnings: list[Message], node: NodeState, node_addresses: Sequence[str]) -> IptablesDataplane:
     """Return the provider for a cluster and options; without them, it has no desired state.
 
@@ -47,13 +47,13 @@ def rules_provider(params: Mapping[str, Any], cluster: Cluster | None, options: 
     desired: Callable[[str, Iptables | None], DesiredState] = _no_desired_state
     if cluster is not None and options is not None:
         desired = partial(_desired_state, warnings, cluster, options, memo)
-    absent = partial(_absent_state, warnings, params["state"])
+    absent = partial(_absent_state, warnings, params.state)
     provider = IptablesDataplane(desired, absent, partial(other_proxies, node), warnings, titles=chain_titles,
                                  service_of=port_name_in, node_addresses=node_addresses,
-                                 pods=(params["detect_local"] or {}).get("cidrs") or ())
-    if params["state"] == "present":
+                                 pods=params.pod_cidrs)
+    if params.state == "present":
         provider = provider._replace(differences=partial(explain_rules, params, node))
-    if params["conntrack_cleanup"]:
+    if params.conntrack_cleanup:
         provider = provider._replace(stale_flows=partial(_stale_flows, cluster, node_addresses))
     return provider
 

@@ -5,12 +5,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import (
@@ -36,7 +36,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state imp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.dataplane import NftablesDataplane
 
 
-def table_provider(params: Mapping[str, Any], cluster: Cluster | None, options: ProxyOptions | None, memo: Memo,
+def table_provider(params: ProxyParams, cluster: Cluster | None, options: ProxyOptions | None, memo: Memo,
                    warnings: list[Message], node: NodeState, node_addresses: Sequence[str],
                    beside_proxy: bool = False) -> NftablesDataplane:
     """Return the provider for a cluster and options; without them, it has no desired state.
@@ -46,13 +46,12 @@ def table_provider(params: Mapping[str, Any], cluster: Cluster | None, options: 
     desired: Callable[[str, NftTable | None], NftTable] = _no_desired_table
     if cluster is not None and options is not None:
         desired = partial(_desired_table, cluster, options, memo, warnings, beside_proxy)
-    pods = (params["detect_local"] or {}).get("cidrs") or ()
     provider = NftablesDataplane(names.TABLE, desired, names.is_of_service, names.service_in,
-                                 partial(other_proxies, node), warnings, addresses=partial(known_addresses, pods),
-                                 node_addresses=node_addresses)
+                                 partial(other_proxies, node), warnings, node_addresses=node_addresses,
+                                 addresses=partial(known_addresses, params.pod_cidrs))
     if cluster is not None:
         provider = provider._replace(explain=partial(explain_tables, params, node))
-    if params["conntrack_cleanup"]:
+    if params.conntrack_cleanup:
         provider = provider._replace(stale_flows=partial(_stale_flows, cluster, node_addresses))
     return provider
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 import threading
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
@@ -40,6 +41,10 @@ class RunContext:
         ``applied_backends``: for the node agent, the backend of each family in the last-applied configuration. Nobody
         is there to resolve a conflict, so it keeps writing to that backend, whatever the other one has.
         """
+        options.check_run()
+        if options.saves and not allow_both:
+            # A file has the rules of one backend.
+            options = replace(options, backend=AUTO)
         self.allow_both = allow_both or options.state != "present"
         self.options, self.tables, self.applied_backends = options, tables, applied_backends
         self.node = node or _node_state(options)

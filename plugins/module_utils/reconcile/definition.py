@@ -5,14 +5,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+
+#: The class with the options of one module.
+Params_co = TypeVar("Params_co", bound=ModuleOptions, covariant=True)
 
 
 class EarlierRuns(NamedTuple):
@@ -24,12 +29,13 @@ class EarlierRuns(NamedTuple):
     explicit: frozenset[str] = frozenset()
 
 
-class Detection(NamedTuple):
+@dataclass(frozen=True)
+class Detection(Generic[Params_co]):
     """A module's parameters, with values for options that the user did not set."""
 
-    params: dict[str, Any]
-    #: Value and source of each detected option. None if the run needs none.
-    options: Mapping[str, Mapping[str, Any]] | None = None
+    params: Params_co
+    #: The result ``detected``: value and source of each detected option. None if the run needs none.
+    detected: Mapping[str, Mapping[str, Any]] | None = None
     warnings: Sequence[Message] = ()
     #: Why there is nothing to compare on this node; empty if there is.
     not_compared: Message = ""
@@ -44,22 +50,28 @@ class Detection(NamedTuple):
     adopted: Collection[str] = ()
 
 
-class ModuleDefinition(NamedTuple):
+@dataclass(frozen=True)
+class ModuleDefinition(Generic[Params_co]):
     """What a run of one module needs besides its parameters."""
 
     name: str
+    options: type[Params_co]
     #: The tables in which the module has chains.
     tables: tuple[str, ...]
     #: Return the states for the parameters. The second argument has the objects in the cluster file, if they were read.
-    build: Callable[[dict[str, Any], Sequence[Any] | None, RunContext], Dataplane]
+    build: Callable[[Params_co, Sequence[Any] | None, RunContext], Dataplane]
     #: Return the absent state of a family. It tells which chains and sets the module owns.
     absent_state: Callable[[str], DesiredState]
     #: Detect the options that the user did not set. The last argument has the objects, if the caller has read them.
-    detect: Callable[[dict[str, Any], RunContext, EarlierRuns, Sequence[Any] | None], Detection]
+    detect: Callable[[Params_co, RunContext, EarlierRuns, Sequence[Any] | None], Detection[Params_co]]
+    #: Yield the kinds without which an audit has no verdict. The second argument has the kinds that were read.
+    needed_kinds: Callable[[Detection[Params_co], set[str], RunContext], Iterable[str]] = lambda *_arguments: ()
+    #: Without ``allow_empty``, the module refuses to write if a kind has no objects, even if the kind was read.
+    refuses_empty: bool = False
     #: Return what the result depends on besides the parameters and the rules. None if results are not cached.
-    facts: Callable[[dict[str, Any], NodeState], object] | None = None
+    facts: Callable[[Params_co, NodeState], object] | None = None
     #: Return the changes of a run's plans apart from endpoints. None if the module's rules have no endpoints.
-    review: Callable[[Detection, RunContext, Sequence[DataplanePlan]], dict[str, Any]] | None = None
+    review: Callable[[Detection[Params_co], RunContext, Sequence[DataplanePlan]], dict[str, Any]] | None = None
     #: Return old and new value of the options that the node itself shows to change, given parameters and plans.
-    observed_changes: Callable[[Mapping[str, Any], NodeState, Sequence[DataplanePlan]],
+    observed_changes: Callable[[Params_co, NodeState, Sequence[DataplanePlan]],
                                dict[str, tuple[Any, Any]]] = lambda _params, _node, _plans: {}

@@ -6,7 +6,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import Any
+from dataclasses import replace
+from typing import Any, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
@@ -19,10 +20,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition
     ModuleDefinition,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+
+_Params = TypeVar("_Params", bound=ModuleOptions)
 
 
-def detect_options(module: ModuleDefinition, params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
-                   objects: Sequence[Any] | None = None) -> Detection:
+def detect_options(module: ModuleDefinition[_Params], params: _Params, context: RunContext, earlier: EarlierRuns,
+                   objects: Sequence[Any] | None = None) -> Detection[_Params]:
     """Return the parameters with detected values. Raises ``ValueError`` and ``NetfilterError``."""
     if context.options.saves:
         try:
@@ -30,19 +34,20 @@ def detect_options(module: ModuleDefinition, params: dict[str, Any], context: Ru
                 context.node.all_sets()
         except BackendError as error:
             return Detection(params, not_compared=str(error))
-        params = {**params, "node_name": params.get("node_name") or context.node.hostname()}
+        params = replace(params, node_name=params.node_name or context.node.hostname())
     context.read_ahead()
     return module.detect(params, context, earlier, objects)
 
 
-def result_of_run(found: Detection, context: RunContext, carry_out: Callable[[], RunResult]) -> RunResult:
+def result_of_run(found: Detection[ModuleOptions], context: RunContext,
+                  carry_out: Callable[[], RunResult]) -> RunResult:
     """Carry out a run if there is something to compare, and add the detected options and all warnings to its result.
 
     If there is nothing to compare, a run that may write raises ``NetfilterError``.
     """
     try:
         if not found.not_compared:
-            result = carry_out()._replace(detected=found.options)
+            result = carry_out()._replace(detected=found.detected)
             context.warnings += context.node.warnings
             if result.summary:
                 result = result._replace(

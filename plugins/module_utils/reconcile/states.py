@@ -5,74 +5,67 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import AUTO
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import BACKENDS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effects import EFFECTS
 
 STATES = ("present", "absent", "rendered", "gathered")
 
 
-def common_arguments() -> dict[str, dict[str, Any]]:
-    """Return the part of the argument spec that all modules share; see :class:`RunOptions`."""
-    return {
-        "state": {"type": "str", "choices": list(STATES), "default": "present"},
-        "families": {"type": "list", "elements": "str", "choices": list(FAMILIES)},
-        "backend": {"type": "str", "choices": [AUTO, *BACKENDS], "default": AUTO},
-        "lock_timeout": {"type": "int", "default": 10},
-        "takeover": {"type": "bool", "default": False},
-        "verify": {"type": "bool", "default": True},
-        "diff_limit": {"type": "int", "default": 5000},
-        "state_dir": {"type": "path", "default": DEFAULT_PATH},
-        "remember": {"type": "bool", "default": False},
-        "guard": {"type": "str"},
-        "expect_plan": {"type": "str"},
-        "refuse": {"type": "list", "elements": "str", "choices": list(EFFECTS), "default": []},
-        "saves": {"type": "path"},
-    }
-
-
 @dataclass(frozen=True)
-class RunOptions:
-    """The options that all modules share. The documentation fragment ``netfilter`` describes them."""
+class RunOptions(OptionTable):
+    """How a run works. The documentation fragment ``netfilter`` describes these options."""
 
-    state: str
-    check_mode: bool
-    families: Sequence[str] | None
-    backend: str
-    lock_timeout: int
-    takeover: bool
-    verify: bool
-    diff_limit: int
-    state_dir: str
-    remember: bool
-    guard: str | None
-    expect_plan: str | None
-    refuse: Sequence[str]
-    saves: str | None
+    state: str = option("str", "present", choices=list(STATES))
+    families: Sequence[str] | None = option("list", elements="str", choices=list(FAMILIES))
+    backend: str = option("str", AUTO, choices=[AUTO, *BACKENDS])
+    lock_timeout: int = option("int", 10)
+    takeover: bool = option("bool", False)
+    verify: bool = option("bool", True)
+    diff_limit: int = option("int", 5000)
+    state_dir: str = option("path", DEFAULT_PATH)
+    remember: bool = option("bool", False)
+    guard: str | None = option("str")
+    expect_plan: str | None = option("str")
+    refuse: Sequence[str] = option("list", [], elements="str", choices=list(EFFECTS))
+    saves: str | None = option("path")
 
-    @classmethod
-    def from_params(cls, params: Mapping[str, Any], check_mode: bool) -> RunOptions:
-        """Take the shared options from a module's parameters. Raises ``NetfilterError`` for invalid values."""
-        check_numbers(params["lock_timeout"], params["diff_limit"])
-        if params["saves"] and not (check_mode and params["state"] == "present"):
+    def check_run(self) -> None:
+        """Raise ``NetfilterError`` if no run is possible with these options."""
+        check_numbers(self.lock_timeout, self.diff_limit)
+        if self.saves and not (self.check_mode and self.state == "present"):
             raise NetfilterError("saves: saved rules can only be compared. Use check mode and state: present")
-        values = {name: params[name] for name in common_arguments()}
-        if params["saves"]:
-            # A file has the rules of one backend.
-            values["backend"] = AUTO
-        return cls(check_mode=check_mode, **values)
+
+    @property
+    def has_desired_state(self) -> bool:
+        """True if the run computes rules from its input."""
+        return self.state in ("present", "rendered")
 
     @property
     def is_audit(self) -> bool:
         """True if this run only compares. Other runs in check mode predict what a run that writes will do."""
         return self.check_mode and self.state == "present" and not (self.takeover or self.remember or self.saves)
+
+
+@dataclass(frozen=True)
+class ModuleOptions(RunOptions):
+    """What all modules that change rules have. The documentation fragment ``cluster`` describes the cluster file."""
+
+    #: Ansible gives a list, and ``with_one_file`` makes one path of it.
+    cluster: str | None = option("list", elements="path")
+    remote_src: bool = option("bool", False)
+    cluster_sha256: str | None = option("str")
+    node_name: str | None = option("str")
+    #: Only some modules have these two as options.
+    allow_empty: bool = False
+    review: bool = False
 
 
 def check_numbers(lock_timeout: int, diff_limit: int) -> None:

@@ -108,7 +108,7 @@ def audit_collected(request: AuditRequest, collected: Collected) -> Results:
     comparisons = request.comparisons()
     first = next(iter(comparisons.values()))
     is_same_cluster = collected.changes and services_digest(first.objects or ()) == collected.services
-    log = FinishedLog(first.params["cluster_sha256"] if is_same_cluster else "", collected.changes)
+    log = FinishedLog((first.params.cluster_sha256 or "") if is_same_cluster else "", collected.changes)
     *earlier, reading = (_compare(comparisons, CapturedState(state), log, start)
                          for state, start in zip(collected.states, collected.starts))
     results, warnings = reading.results, []
@@ -126,7 +126,7 @@ def _unknown_changes(problem: str) -> Finding:
 
 def _compare(comparisons: Mapping[str, Comparison], node: NodeState, log: FinishedLog, start: float) -> _Reading:
     logged = {name: one.objects or () for name, one in comparisons.items()
-              if one.params["cluster_sha256"] == log.sha256}
+              if one.params.cluster_sha256 == log.sha256}
     window = Window(next(iter(logged.values()), ()), log.changes, start)
     return _Reading(node, window, {name: window.compare(one, node) if name in logged else one.compare(node)
                                    for name, one in comparisons.items()})
@@ -136,7 +136,7 @@ def _diagnose(comparisons: Mapping[str, Comparison], node: NodeState, log: Finis
               result: RunResult) -> list[Finding]:
     """Diagnose the node. An alarm counts only after all changes up to the end of the read are known."""
     comparison, known = comparisons[KUBE_PROXY], len(log.changes)
-    if comparison.params["cluster_sha256"] != log.sha256:
+    if comparison.params.cluster_sha256 != log.sha256:
         return comparison.diagnose(node, result)
     findings = Window(comparison.objects or (), log.changes, start).diagnose(comparison, node, result)
     if concerns_services(findings):

@@ -14,7 +14,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import earlier_runs_fact
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.parameters import PARAMETERS
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import PARAMETERS
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputFile, read_text
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import COLLECTED_NODE

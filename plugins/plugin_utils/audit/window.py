@@ -8,11 +8,13 @@ from __future__ import annotations
 import itertools
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, markers
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, cluster_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -80,7 +82,7 @@ class Window:
 
     def _other_objects(self, comparison: Comparison, node: NodeState) -> Iterator[list[Any]]:
         """Yield the states of all objects that belong to no service, the newest first."""
-        own = ("Node", "", comparison.params["node_name"] or node.hostname())
+        own = ("Node", "", comparison.params.node_name or node.hostname())
         last = None
         for state in reversed(self._states["", ""]):
             # Each comparison of all services takes long, so skip changes that kube-proxy ignores.
@@ -94,29 +96,29 @@ class Window:
         return [[*service.values(), *slices.values()] for service, slices in itertools.product(
             *(reversed(self._states[name, kind]) for kind in _SERVICE_KINDS))]
 
-    def _all_states(self, found: Detection, warnings: list[str]) -> tuple[Cluster, list[list[list[Any]]]]:
+    def _all_states(self, found: Detection[ProxyParams], warnings: list[str]) -> tuple[Cluster, list[list[list[Any]]]]:
         """Return the cluster with the services that have not changed, and the states of the others."""
         objects = [*(found.objects or ()), *self._unchanged]
-        return (cluster_for({**found.params, "allow_empty": True}, objects, warnings),
+        return (cluster_for(replace(found.params, allow_empty=True), objects, warnings),
                 list(map(self._states_of, self._changed)))
 
-    def _nearest(self, found: Detection, context: RunContext) -> Dataplane:
+    def _nearest(self, found: Detection[ProxyParams], context: RunContext) -> Dataplane:
         """Return kube-proxy's rules with each service in the state that is nearest to its rules on the node.
 
         kube-proxy updates each address family at another time, and learns of a Service and of its EndpointSlices in
         any order.
         """
         others, families = found.objects or (), context.families()
-        own = [item for item in others if key_of(item) == ("Node", "", found.params["node_name"])]
+        own = [item for item in others if key_of(item) == ("Node", "", found.params.node_name)]
         chosen: dict[str, list[Any]] = {family: [] for family in families}
         for name in sorted(self._changed):
             states = self._states_of(name)
-            rules = [KUBE_NAT_CHAINS.build({**found.params, "allow_empty": True}, [*own, *state], context)
+            rules = [KUBE_NAT_CHAINS.build(replace(found.params, allow_empty=True), [*own, *state], context)
                      for state in states]
             for family in families:
                 distances = [(lacks, -has) for lacks, has in (one.coverage(context, family) for one in rules)]
                 chosen[family] += states[distances.index(min(distances))]
-        whole = {family: KUBE_NAT_CHAINS.build({**found.params, "allow_empty": True}, [
+        whole = {family: KUBE_NAT_CHAINS.build(replace(found.params, allow_empty=True), [
             *others, *_of_family([*self._unchanged, *objects], family)], context) for family, objects in chosen.items()}
         dataplane = whole[families[0]]
         for family in families[1:]:

@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
     with_one_file,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from support.builders import service
 
@@ -33,7 +34,7 @@ def sent(folder: Path, *items: Any) -> dict[str, Any]:
 
 def read(params: dict[str, Any], warnings: list[str]) -> list[Any]:
     """Read the cluster file that the parameters name."""
-    source = ClusterFile.from_params(params)
+    source = ClusterFile.of(ModuleOptions(**params))
     assert source
     return read_input(source, warnings)
 

@@ -41,7 +41,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import
 )
 def test_invalid_masquerade_options_are_refused(values: dict[str, Any], words: str) -> None:
     with pytest.raises(ValueError, match=words):
-        MasqueradeOptions(**values)
+        MasqueradeOptions(**values).check()
 
 
 @pytest.mark.parametrize(
@@ -63,19 +63,19 @@ def test_metadata_address_has_a_default_port(text: str, target: str) -> None:
 @pytest.mark.parametrize("text", ["2001:db8::1", "10.0.0.1:", "10.0.0.1:0", "10.0.0.1:80:90", "10.0.0.01", "host:80"])
 def test_invalid_metadata_addresses_are_refused(text: str) -> None:
     with pytest.raises(ValueError, match=f"metadata_address: '{text}' is not an IPv4 address"):
-        FloatingIPOptions(metadata_address=text)
+        FloatingIPOptions(metadata_address=text).check()
 
 
 def test_feature_detect_override_switches_random_ports_off() -> None:
     options = MasqueradeOptions(feature_detect_override="MASQFullyRandom=false,SNATFullyRandom=true,Other=false")
     assert (options.random_masquerade, options.random_snat) == (False, True)
     with pytest.raises(ValueError, match="feature_detect_override: 'MASQFullyRandom' is not NAME=true"):
-        MasqueradeOptions(feature_detect_override="MASQFullyRandom")
+        MasqueradeOptions(feature_detect_override="MASQFullyRandom").check()
 
 
 def test_unknown_action_is_refused() -> None:
     with pytest.raises(ValueError, match="action: 'accept' is not one of drop, reject, disabled"):
-        ServiceLoopOptions(action="accept")
+        ServiceLoopOptions(action="accept").check()
 
 
 @pytest.mark.parametrize(
@@ -98,4 +98,4 @@ def test_unknown_action_is_refused() -> None:
 )
 def test_invalid_host_ip_options_are_refused(values: dict[str, Any], words: str) -> None:
     with pytest.raises(ValueError, match=words):
-        HostIPOptions(**values)
+        HostIPOptions(**values).check()

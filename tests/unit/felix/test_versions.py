@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import calico_version
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import calico_version, is_at_least
 
 
 @pytest.mark.parametrize(
@@ -30,7 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions impor
 )
 def test_differences_between_versions(text: str, pools: str, lb: bool, exclusions: bool, last: bool, mask: int) -> None:
     version = calico_version(text)
-    assert (version.network_pools_id, version.excludes_lb_only, version.has_exclusions) == (pools, lb, exclusions)
+    assert (version.network_pools_id, version.excludes_lb_only, is_at_least(text, "3.31")) == (pools, lb, exclusions)
     assert (version.postrouting_jump_last, version.no_endpoint_mark(0xFFFF0000).mask) == (last, mask)
     assert version.no_endpoint_mark(0xFFFF0000) == ((0x200000 if mask == 0xFFE00000 else 0x100000), mask)
 

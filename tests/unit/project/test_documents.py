@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import ModuleDocFragment
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import common_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import KINDS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
 from support.builders import render
@@ -147,4 +147,4 @@ def _rendered(file: str) -> set[str]:
 def test_the_options_of_all_modules_are_documented_as_they_are() -> None:
     documented = yaml.safe_load(ModuleDocFragment.DOCUMENTATION)["options"]
     assert {name: {key: value for key, value in option.items() if key != "description"}
-            for name, option in documented.items()} == common_arguments()
+            for name, option in documented.items()} == RunOptions.argument_spec()

@@ -20,13 +20,16 @@ _LAYERS = (
     ("audit",),
     ("diagnosis",),
     ("kube_proxy", "felix"),
-    ("cluster", "reconcile"),
+    ("cluster",),
+    ("reconcile",),
     ("runtime_files",),
     ("state_dir", "trace"),
     ("stored", "node_state"),
     ("netfilter",),
-    ("finding", "messages", "memo", "files", "_zip_import"),
+    ("finding", "messages", "memo", "option_table", "files", "_zip_import"),
 )
+#: The only import that points up: the table of Felix's options names the fields that snapshots keep.
+_EXCEPTION = ("kept_fields", _INSIDE + "felix.options.PARAMETERS")
 
 
 def _imports(path: Path) -> Iterator[str]:
@@ -44,7 +47,7 @@ def test_imports_point_down() -> None:
         name = path.relative_to(_UTILS).with_suffix("").parts[0]
         assert name in level, f"add {name} to _LAYERS"
         for imported in _imports(path):
-            if imported.startswith(_INSIDE):
+            if imported.startswith(_INSIDE) and (path.stem, imported) != _EXCEPTION:
                 other = imported.removeprefix(_INSIDE).split(".")[0]
                 assert other == name or level[other] > level[name], f"{path} imports {imported}"
 

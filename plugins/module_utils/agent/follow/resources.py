@@ -99,5 +99,4 @@ def _has_workload_endpoints(params: Params) -> bool:
 
 
 def _read(params: Params) -> list[Any]:
-    source = ClusterFile.from_params({**params, "state": "present"})
-    return read_input(source, []) if source else []
+    return read_input(ClusterFile(params["cluster"]), [])

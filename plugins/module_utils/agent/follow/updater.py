@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import node_name_of
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
     health_check_addresses,
     provider_for,
@@ -47,7 +48,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context im
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 
 KUBE_PROXY = "kube_nat_chains"
@@ -102,16 +103,15 @@ class ModuleUpdater:
         new_input = configuration, needed, local_addresses()
         if not compare and self._input == new_input:
             return None
-        params = configuration.params_for_rerun()
-        options = RunOptions.from_params(params, check_mode=False)
+        module = MODULES[self._module]
+        options = module.options.from_params(configuration.params_for_rerun())
         before = self._read_fingerprints() if self._known and (compare or self.is_untouched()) else []
         known, self._known, self._input = self._known, None, None
-        module = MODULES[self._module]
         context = RunContext(options, module.tables, None if compare else known,
                              applied_backends=configuration.backends())
         if context.node is not known:
             context.read_ahead()
-        done = run(context, partial(self._build, params, needed, context),
+        done = run(context, partial(self._build, options, needed, context),
                    partial(guard.begin_write, self._state_dir, None, self._module))
         self._known = KernelState(options.lock_timeout)
         for plan in done.plans:
@@ -137,18 +137,18 @@ class ModuleUpdater:
                                              if chain.startswith("KUBE-"))
                 for one in self._rules or () for name, table in one.dump.tables.items()}
 
-    def _build(self, params: dict[str, Any], objects: Objects | None, context: RunContext) -> Dataplane:
+    def _build(self, params: ModuleOptions, objects: Objects | None, context: RunContext) -> Dataplane:
         if objects is None:
             return MODULES[self._module].build(params, None, context)
         namespaces: dict[str, list[dict[str, Any]]] = {}
         for by_namespace in objects.values():
             for namespace, items in by_namespace.items():
                 namespaces.setdefault(namespace, []).extend(items)
-        if self._module != KUBE_PROXY:
+        if not isinstance(params, ProxyParams):
             return MODULES[self._module].build(params, [*chain(*namespaces.values()), *markers(objects)], context)
         self._memo.start_round()
-        cluster = read_namespaces(namespaces, PROXY_VERSIONS[params["layout"]], self._memo)
-        self._health_checks = (health_checks(cluster, node_name_of(params["node_name"])),
+        cluster = read_namespaces(namespaces, PROXY_VERSIONS[params.layout], self._memo)
+        self._health_checks = (health_checks(cluster, node_name_of(params.node_name)),
                                health_check_addresses(params, cluster, context))
         return provider_for(params, cluster, [], context, self._memo)
 

@@ -19,7 +19,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import describe_counts
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
@@ -34,11 +33,10 @@ def reapply(state_dir: StateDir, configurations: Iterable[Configuration], log: L
 
 def _reapply(state_dir: StateDir, configuration: Configuration, log: Log) -> bool:
     module = configuration.module
-    params = configuration.params_for_rerun()
     try:
         _check_cluster_file(state_dir, configuration)
-        context = RunContext(RunOptions.from_params(params, check_mode=False), MODULES[module].tables,
-                             applied_backends=configuration.backends())
+        params = MODULES[module].options.from_params(configuration.params_for_rerun())
+        context = RunContext(params, MODULES[module].tables, applied_backends=configuration.backends())
         context.read_ahead()
         try:
             done = run(context, partial(MODULES[module].build, params, None, context))

@@ -10,11 +10,11 @@ Felix's default.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from typing import Any, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, node_name_of, read_input
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.parameters import OPTIONS
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects, node_name_of
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import (
     LOCAL_SOURCES,
     Configuration,
@@ -23,10 +23,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import FIP_DNAT
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
-    AUTO,
     METADATA_ADDRESS,
     METADATA_PORT,
-    POOLS_ONLY,
+    CalicoOptions,
+    FloatingIPOptions,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import (
     has_rule,
@@ -49,39 +49,38 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition
 #: kube-proxy creates this interface in IPVS mode.
 _IPVS_INTERFACE = "kube-ipvs0"
 
+_Options = TypeVar("_Options", bound=CalicoOptions)
 
-def detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
-           objects: Sequence[Any] | None = None) -> Detection:
-    """Detect the options that have no value in the parameters. Raises ``ValueError`` and ``NetfilterError``."""
-    if params["state"] not in ("present", "rendered"):
-        return Detection(params)
+
+def detect(options: _Options, context: RunContext, earlier: EarlierRuns,
+           objects: Sequence[Any] | None = None) -> Detection[_Options]:
+    """Detect the options that have no value. Raises ``ValueError`` and ``NetfilterError``."""
+    if not options.has_desired_state:
+        return Detection(options)
     warnings: list[str] = []
-    node, on_node = context.node, params["state"] == "present" and not params["saves"]
+    node, on_node = context.node, options.state == "present" and not options.saves
     felix = node.programs(FELIX_PROGRAMS)
-    if felix and not params["takeover"] and "calico" in node.table_names():
-        return Detection(params, {}, not_compared=f"{describe(felix)} in nftables mode. Its rules are in the nftables "
-                                                  "table calico, and this module manages those of iptables mode")
+    if felix and not options.takeover and "calico" in node.table_names():
+        return Detection(options, {}, not_compared=f"{describe(felix)} in nftables mode. Its rules are in the nftables "
+                                                   "table calico, and this module manages those of iptables mode")
     local = node.read(LOCAL_SOURCES)
-    file = ClusterFile.from_params(params)
-    if objects is None and file:
-        objects = read_input(file, warnings)
-    node_name = node_name_of(params["node_name"] or Configuration(local, warnings).read("felixhostname").value
+    objects = cluster_objects(options, objects, warnings)
+    node_name = node_name_of(options.node_name or Configuration(local, warnings).read("felixhostname").value
                              or node.hostname())
     configuration = Configuration([*local, *of_cluster(objects or (), node_name, warnings)], warnings)
-    found = _settings(params, configuration, warnings)
-    if params.get("forward_check", False) is None:
-        found["forward_check"] = _forward_check(node)
-    is_enabled = found["enabled"].value if "enabled" in found else params.get("enabled")
-    if "enabled" in found and not is_enabled and on_node and (params["takeover"] or not felix):
+    found = _settings(options, configuration, node, warnings)
+    is_enabled = isinstance(options, FloatingIPOptions) and (
+        found["enabled"].value if "enabled" in found else options.enabled)
+    if "enabled" in found and not is_enabled and on_node and (options.takeover or not felix):
         found["enabled"] = _keep_floating_ips(found["enabled"], context, earlier, warnings)
-    explicit = [*(["enabled"] if is_enabled else ()), *options_set_by_task(params)]
-    if file:
+    explicit = [*(["enabled"] if is_enabled else ()), *options_set_by_task(options)]
+    if options.cluster is not None:
         # An option that a task has set may be reset. But ``enabled`` is also explicit if an object has set it.
-        refuse_lost_options(params, context, objects or (), [
+        refuse_lost_options(options, context, objects or (), [
             name for name, setting in found.items()
             if setting.source == "default" and (name == "enabled" or name not in earlier.explicit)])
     values = {name: setting.value for name, setting in found.items()}
-    return Detection({**params, "node_name": node_name, **values},
+    return Detection(options.with_detected({"node_name": node_name, **values}),
                      {name: setting._asdict() for name, setting in found.items()}, warnings, objects=objects,
                      explicit=explicit)
 
@@ -100,19 +99,25 @@ def _keep_floating_ips(disabled: Setting, context: RunContext, earlier: EarlierR
     return Setting(True, source)
 
 
-def _settings(params: Mapping[str, Any], configuration: Configuration, warnings: list[str]) -> dict[str, Setting]:
+def _settings(options: CalicoOptions, configuration: Configuration, node: NodeState,
+              warnings: list[str]) -> dict[str, Setting]:
     """Return the settings of the options that have no value."""
-    values = dict(params)
-    found: dict[str, Setting] = {}
-    for option in (*_SPECIAL, *OPTIONS):
-        if option in values and values[option] in (None, AUTO):
-            found[option] = (_SPECIAL[option](configuration, values, warnings) if option in _SPECIAL
-                             else configuration.read(OPTIONS[option]))
-            values[option] = found[option].value
-    return found
+    settings: dict[str, Setting] = {}
+    if "calico_version" in options.unset:
+        # Other options depend on it.
+        settings["calico_version"] = _version(configuration, warnings)
+        options = replace(options, calico_version=settings["calico_version"].value)
+    for name, derive in _DERIVED.items():
+        if name in options.unset:
+            settings[name] = derive(configuration, options, node)
+    for name, entry in options.felix_table().items():
+        if name in options.unset and entry.parameter:
+            settings[name] = (configuration.read(entry.parameter.name) if options.supports(entry)
+                              else Setting(entry.default, "default"))
+    return settings
 
 
-def _version(configuration: Configuration, _params: Mapping[str, Any], warnings: list[str]) -> Setting:
+def _version(configuration: Configuration, warnings: list[str]) -> Setting:
     """Return the version that calico-node writes into the ClusterInformation whenever it starts."""
     text, source = configuration.read("calicoversion")
     if not text:
@@ -127,40 +132,33 @@ def _version(configuration: Configuration, _params: Mapping[str, Any], warnings:
     return Setting(version, source)
 
 
-def _families(configuration: Configuration, _params: Mapping[str, Any], _warnings: list[str]) -> Setting:
+def _families(configuration: Configuration, _options: CalicoOptions, _node: NodeState) -> Setting:
     """Return the families of Felix; None for all that the node has."""
     ipv6, source = configuration.read("ipv6support")
     return Setting(None if ipv6 else [IPV4], source)
 
 
-def _exclusions(configuration: Configuration, params: Mapping[str, Any], _warnings: list[str]) -> Setting:
-    """Return the exclusions. Versions that have none ignore the parameter."""
-    if calico_version(params["calico_version"]).has_exclusions:
-        return configuration.read(OPTIONS["exclusions"])
-    return Setting(POOLS_ONLY, "default")
-
-
-def _enabled(configuration: Configuration, params: Mapping[str, Any], _warnings: list[str]) -> Setting:
+def _enabled(configuration: Configuration, options: CalicoOptions, _node: NodeState) -> Setting:
     """Return whether floating IPs are enabled. The parameter of Felix does not concern those that a task lists."""
-    return Setting(True, "default") if params["cluster"] is None else configuration.read(OPTIONS["enabled"])
+    return Setting(True, "default") if options.cluster is None else configuration.read("floatingips")
 
 
-def _forward_check(node: NodeState) -> Setting:
+def _forward_check(_configuration: Configuration, _options: CalicoOptions, node: NodeState) -> Setting:
     """Return whether Felix has the chains for IPVS mode, unless it uses the eBPF dataplane."""
     if _IPVS_INTERFACE in node.interfaces():
         return Setting(True, f"interface {_IPVS_INTERFACE}")
     return Setting(False, "default")
 
 
-def _wireguard(configuration: Configuration, params: Mapping[str, Any], _warnings: list[str]) -> Setting:
+def _wireguard(configuration: Configuration, options: CalicoOptions, _node: NodeState) -> Setting:
     """Return whether Felix uses WireGuard for one of the families."""
     ipv4 = configuration.read("wireguardenabled")
-    if ipv4.value or not calico_version(params["calico_version"]).has_wireguard_ipv6:
+    if ipv4.value or not calico_version(options.calico_version).has_wireguard_ipv6:
         return ipv4
     return configuration.read("wireguardenabledv6")
 
 
-def _metadata_address(configuration: Configuration, _params: Mapping[str, Any], _warnings: list[str]) -> Setting:
+def _metadata_address(configuration: Configuration, _options: CalicoOptions, _node: NodeState) -> Setting:
     """Return OpenStack's metadata server; empty if nothing indicates that this is a node of OpenStack."""
     address, source = configuration.read("metadataaddr")
     port = configuration.read("metadataport").value
@@ -170,12 +168,11 @@ def _metadata_address(configuration: Configuration, _params: Mapping[str, Any], 
     return Setting(f"{address}:{port}" if openstack and family_of(address) == IPV4 else "", source)
 
 
-#: How to detect options that do not correspond to a single parameter. The version comes first: others depend on it.
-_SPECIAL: dict[str, Callable[[Configuration, Mapping[str, Any], list[str]], Setting]] = {
-    "calico_version": _version,
+#: How to detect options that do not correspond to a single parameter.
+_DERIVED: dict[str, Callable[[Configuration, CalicoOptions, NodeState], Setting]] = {
     "families": _families,
-    "exclusions": _exclusions,
     "enabled": _enabled,
     "metadata_address": _metadata_address,
     "wireguard": _wireguard,
+    "forward_check": _forward_check,
 }

@@ -11,9 +11,9 @@ from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import FieldReader, KubernetesObject
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.parameters import OPTIONS, PARAMETERS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.selector import selects
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import check_calico_api
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import PARAMETERS
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
     FELIX_PROGRAMS,
@@ -26,8 +26,8 @@ _VARIABLE = "felix_"
 _CONFIG_FILE = "etc/calico/felix.cfg"
 #: Annotations with this prefix and the name of a parameter override the fields of a FelixConfiguration.
 _ANNOTATION = "config.projectcalico.org/"
-#: Fields whose parameters have other names.
-_OTHER_NAMES = {"externalNodesList": "externalnodescidrlist"}
+#: The parameter of each field.
+_NAMES = {parameter.field: name for name, parameter in PARAMETERS.items() if parameter.field}
 
 
 class RawValue(NamedTuple):
@@ -133,7 +133,7 @@ def enables_floating_ips(objects: Iterable[Any]) -> bool:
     """Return whether a FelixConfiguration enables floating IPs, for any node. Raises ``ObjectError``."""
     sources = [Source("", _values(KubernetesObject("FelixConfiguration", raw, [], namespaced=False)))
                for raw in objects if _kind_and_name(raw)[0] == "FelixConfiguration"]
-    return any(Configuration([source], []).read(OPTIONS["enabled"]).value for source in sources)
+    return any(Configuration([source], []).read("floatingips").value for source in sources)
 
 
 def _selected_configuration(objects: Iterable[Any], node_name: str, warnings: list[str]) -> str:
@@ -178,7 +178,7 @@ def _values(item: KubernetesObject) -> dict[str, RawValue]:
     """Return the parameters that an object sets."""
     values = {}
     for field, value in item.mapping(item.raw, "spec", "spec").items():
-        name = _OTHER_NAMES.get(field, field.lower())
+        name = _NAMES.get(field, field.lower())
         if name in PARAMETERS:
             values[name] = RawValue(f"spec.{field}", _as_text(field, value))
     for key in item.annotations:

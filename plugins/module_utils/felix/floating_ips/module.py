@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import chain
 from typing import Any
@@ -35,45 +35,52 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import refuse_loss
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, ModuleDefinition
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 
-def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
-    """Return the states for the module's parameters. Raises ``ValueError`` for invalid input.
+def build(options: FloatingIPOptions, objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
+    """Return the states for the module's options. Raises ``ValueError`` for invalid input.
 
     ``objects``: those in the cluster file, if the caller has read them.
     """
-    options = FloatingIPOptions.from_params(params)
+    options.check()
     warnings: list[str] = []
-    endpoints = params["objects"]
-    cluster = ClusterFile.from_params(params)
+    endpoints = options.objects
+    cluster = ClusterFile.of(options)
     if cluster:
         objects = read_input(cluster, warnings) if objects is None else objects
         endpoints = list(chain.from_iterable(objects_by_kind(objects, ("WorkloadEndpoint", "Pod")).values()))
     if endpoints:
-        node_name = node_name_of(params["node_name"])
+        node_name = node_name_of(options.node_name)
         floating_ips, object_warnings = read_endpoints(endpoints, node_name)
     else:
-        floating_ips, object_warnings = read_mappings(params["mappings"] or ())
+        floating_ips, object_warnings = read_mappings(options.mappings or ())
     if cluster or endpoints:
-        _refuse_loss(params, (objects or ()) if cluster else endpoints, context)
-    warnings += [*inline_mistakes("objects", params["objects"] or ()),
+        _refuse_loss(options, (objects or ()) if cluster else endpoints or (), context)
+    warnings += [*inline_mistakes("objects", options.objects or ()),
                  *node_address_warnings(floating_ips, context.node.addresses())]
 
     def desired(family: str, random_fully: bool) -> tuple[DesiredState, list[str]]:
         return desired_state(floating_ips, replace(options, random_fully=random_fully), family)
 
-    provider = state_provider(context.node, params["families"], desired, lambda family: absent_state(family, options),
+    provider = state_provider(context.node, options.families, desired, lambda family: absent_state(family, options),
                               [*warnings, *object_warnings])
-    return provider._replace(stale_flows=stale_flows) if params["conntrack_cleanup"] else provider
+    return provider._replace(stale_flows=stale_flows) if options.conntrack_cleanup else provider
 
 
-def _refuse_loss(params: dict[str, Any], objects: Sequence[Any], context: RunContext) -> None:
+def _refuse_loss(options: FloatingIPOptions, objects: Sequence[Any], context: RunContext) -> None:
     # If floating IPs are disabled, only the virtual machines of OpenStack have any.
-    if params["enabled"] or params["metadata_address"]:
-        refuse_loss(params, context, "objects", objects, WORKLOAD_KINDS if params["enabled"] else ("WorkloadEndpoint",),
+    if options.enabled or options.metadata_address:
+        refuse_loss(options, context, "objects", objects, WORKLOAD_KINDS if options.enabled else ("WorkloadEndpoint",),
                     (FIP_SNAT, ""), "This run would remove all floating IPs of this node")
 
 
-FLOATING_IP = ModuleDefinition("floating_ip", ("nat",), build, absent_state, detect=detect)
+def needed_kinds(found: Detection[FloatingIPOptions], read: set[str], _context: RunContext) -> Iterator[str]:
+    """Yield the kinds without which an audit has no verdict."""
+    if found.params.enabled and read.isdisjoint(WORKLOAD_KINDS):
+        yield "Pod"
+
+
+FLOATING_IP = ModuleDefinition(
+    "floating_ip", FloatingIPOptions, ("nat",), build, absent_state, detect, needed_kinds)

@@ -10,8 +10,9 @@ from collections.abc import Iterable, Sequence
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import matches, names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ip_set, one_table
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.objects import read_addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import HostIPOptions, port_range
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import HostIPOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import FelixRule, render
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.values import port_range
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain, DesiredState
 
 _OWNED_CHAINS = frozenset((names.FORWARD_CHECK, names.SET_ENDPOINT_MARK))

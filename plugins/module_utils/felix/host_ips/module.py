@@ -17,19 +17,20 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 
-def build(params: dict[str, Any], _objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
-    """Return the states for the module's parameters. Raises ``ValueError`` for invalid input."""
-    options = HostIPOptions.from_params(params)
-    if params["addresses"] is not None:
-        addresses = [(one["address"], one["interface"]) for one in params["addresses"]]
-    elif params["state"] == "rendered" or params["saves"]:
-        what = "the option saves" if params["saves"] else "state rendered"
+def build(options: HostIPOptions, _objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
+    """Return the states for the module's options. Raises ``ValueError`` for invalid input."""
+    options.check()
+    if options.addresses is not None:
+        addresses = [(one["address"], one["interface"]) for one in options.addresses]
+    elif options.state == "rendered" or options.saves:
+        what = "the option saves" if options.saves else "state rendered"
         raise ValueError(f"addresses: {what} reads nothing from the node; give the addresses")
     else:
         addresses = [(route.address, route.interface) for route in context.node.local_routes()]
     return state_provider(
-        context.node, params["families"],
+        context.node, options.families,
         lambda family, _random_fully: desired_state(addresses, options, family), absent_state)
 
 
-CALICO_HOST_IPS = ModuleDefinition("calico_host_ips", ("filter",), build, absent_state, detect=detect)
+CALICO_HOST_IPS = ModuleDefinition(
+    "calico_host_ips", HostIPOptions, ("filter",), build, absent_state, detect)

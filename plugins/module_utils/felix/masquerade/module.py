@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -28,60 +28,72 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.cha
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.objects import read_hosts
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import POOLS_AND_HOSTS, MasqueradeOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import refuse_loss
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import has_rule, refuse_loss
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, DesiredState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, ModuleDefinition
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 _NO_MASQUERADING = "This run would stop all masquerading"
 
 
-def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
-    """Return the states for the module's parameters. Raises ``ValueError`` for invalid input.
+def build(options: MasqueradeOptions, objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
+    """Return the states for the module's options. Raises ``ValueError`` for invalid input.
 
     ``objects``: those in the cluster file, if the caller has read them.
     """
-    options = MasqueradeOptions.from_params(params)
+    options.check()
     warnings: list[str] = []
-    pool_objects, host_objects, source = params["pools"] or [], params["hosts"], "pools: the list is empty"
-    cluster = ClusterFile.from_params(params)
+    pool_objects, host_objects, source = options.pools or [], options.hosts, "pools: the list is empty"
+    cluster = ClusterFile.of(options)
     if cluster:
         objects = read_input(cluster, warnings) if objects is None else objects
         found = objects_by_kind(objects, ("IPPool", "Node"))
         pool_objects, source = found["IPPool"], describe_missing(f"cluster: {cluster.path}", ["IPPool"])
         if options.exclusions == POOLS_AND_HOSTS and not host_objects:
             host_objects = found["Node"]
-            _refuse_loss_of_hosts(params, objects, context)
-    if not pool_objects and not params["allow_empty"] and params["state"] in ("present", "rendered"):
+            _refuse_loss_of_hosts(options, objects, context)
+    if not pool_objects and not options.allow_empty and options.has_desired_state:
         raise MissingKindError(source, _NO_MASQUERADING)
     pools, pool_warnings = read_pools(pool_objects)
     if not pools:
-        refuse_loss(params, context, "pools", (), ("IPPool",), (names.NAT_OUTGOING, ""), _NO_MASQUERADING)
+        refuse_loss(options, context, "pools", (), ("IPPool",), (names.NAT_OUTGOING, ""), _NO_MASQUERADING)
     hosts, host_warnings = read_hosts(host_objects)
-    warnings += [*inline_mistakes("pools", params["pools"] or ()), *inline_mistakes("hosts", params["hosts"])]
+    warnings += [*inline_mistakes("pools", options.pools or ()), *inline_mistakes("hosts", options.hosts)]
     if pools and all(raw.keys() == {"cidr"} for raw in pool_objects):
         warnings.append("pools[0]: masquerade is not set in any pool, so nothing is masqueraded. Did you mean "
                         "masquerade: true?")
-    external, external_warnings = read_hosts(params["external_nodes"] or (), "external_nodes")
+    external, external_warnings = read_hosts(options.external_nodes, "external_nodes")
 
     def desired(family: str, random_fully: bool) -> tuple[DesiredState, list[str]]:
         # Felix uses external nodes only for IPv4.
         all_hosts = [*hosts, *external] if family == IPV4 else hosts
         return desired_state(pools, replace(options, random_fully=random_fully), family, all_hosts)
 
-    return state_provider(context.node, params["families"], desired, lambda family: absent_state(family, options),
+    return state_provider(context.node, options.families, desired, lambda family: absent_state(family, options),
                           [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools)
 
 
-def _refuse_loss_of_hosts(params: dict[str, Any], objects: Sequence[Any], context: RunContext) -> None:
-    if params["state"] != "present" or "Node" in kinds_read(objects):
+def _refuse_loss_of_hosts(options: MasqueradeOptions, objects: Sequence[Any], context: RunContext) -> None:
+    if options.state != "present" or "Node" in kinds_read(objects):
         return
-    external = set(map(as_member, read_hosts(params["external_nodes"] or (), "external_nodes")[0]))
+    external = set(map(as_member, read_hosts(options.external_nodes, "external_nodes")[0]))
     sets = context.node.sets([names.set_name(family, names.ALL_HOSTS) for family in context.families()])
     if any(hosts.members - external for hosts in sets.values()):
-        refuse_loss(params, context, "hosts", objects, ("Node",), (names.NAT_OUTGOING, names.ALL_HOSTS),
+        refuse_loss(options, context, "hosts", objects, ("Node",), (names.NAT_OUTGOING, names.ALL_HOSTS),
                     "This run would masquerade packets to the other nodes")
 
 
-CALICO_MASQ = ModuleDefinition("calico_masq", ("nat",), build, absent_state, detect=detect)
+def needed_kinds(found: Detection[MasqueradeOptions], _read: set[str], context: RunContext) -> Iterator[str]:
+    """Yield the kinds without which an audit has no verdict."""
+    yield "IPPool"
+    if found.params.exclusions == POOLS_AND_HOSTS and not found.params.hosts:
+        yield "Node"
+    # The newest version is the default, and it has another name for this set.
+    is_default = (found.detected or {}).get("calico_version", {}).get("source") == "default"
+    if is_default and has_rule(context, names.NAT_OUTGOING, names.ALL_POOLS):
+        yield "ClusterInformation"
+
+
+CALICO_MASQ = ModuleDefinition(
+    "calico_masq", MasqueradeOptions, ("nat",), build, absent_state, detect, needed_kinds, refuses_empty=True)

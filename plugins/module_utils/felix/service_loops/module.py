@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
@@ -31,44 +31,52 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import refuse_loss
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, ModuleDefinition
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 
-def build(params: dict[str, Any], objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
-    """Return the states for the module's parameters. Raises ``ValueError`` for invalid input.
+def build(options: ServiceLoopOptions, objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
+    """Return the states for the module's options. Raises ``ValueError`` for invalid input.
 
     ``objects``: those in the cluster file, if the caller has read them.
     """
-    options = ServiceLoopOptions.from_params(params)
+    options.check()
     warnings: list[str] = []
-    configurations = params["bgp_configuration"]
-    pool_objects = [{"cidr": one} if isinstance(one, str) else one for one in params["pools"]]
-    cluster = ClusterFile.from_params(params)
+    configurations = options.bgp_configuration
+    pool_objects = [{"cidr": one} if isinstance(one, str) else one for one in options.pools]
+    cluster = ClusterFile.of(options)
     if cluster:
         objects = read_input(cluster, warnings) if objects is None else objects
         found = objects_by_kind(objects, ("BGPConfiguration", "IPPool"))
         configurations = found["BGPConfiguration"]
         pool_objects += found["IPPool"]
     if configurations is None:
-        cidrs, cidr_warnings = read_cidrs(params["cidrs"] or ())
+        cidrs, cidr_warnings = read_cidrs(options.cidrs or ())
     else:
         configurations = configurations if isinstance(configurations, list) else [configurations]
         cidrs, cidr_warnings = read_bgp_configuration(configurations)
         if not cluster:
             warnings += inline_mistakes("bgp_configuration", configurations)
         if (cluster or configurations) and options.action != DISABLED and not options.bpf:
-            refuse_loss(params, context, "bgp_configuration", (objects or ()) if cluster else configurations,
+            refuse_loss(options, context, "bgp_configuration", (objects or ()) if cluster else configurations,
                         ("BGPConfiguration",), (CIDR_BLOCK, ""), "This run would stop blocking service addresses")
     pools, pool_warnings = read_pools(pool_objects)
-    warnings += inline_mistakes("pools", params["pools"])
+    warnings += inline_mistakes("pools", options.pools)
     pool_networks = [pool.network for pool in pools]
     addresses = context.node.addresses()
     node_networks = [network_of(parse_address(address)) for address in addresses]
     return state_provider(
-        context.node, params["families"],
+        context.node, options.families,
         lambda family, _random_fully: desired_state(cidrs, options, family, pool_networks, node_networks),
         lambda family: absent_state(family, options), [*warnings, *cidr_warnings, *pool_warnings])
 
 
-SERVICE_LOOP_BLOCK = ModuleDefinition("service_loop_block", ("filter",), build, absent_state, detect=detect)
+def needed_kinds(_found: Detection[ServiceLoopOptions], read: set[str], _context: RunContext) -> Iterator[str]:
+    """Yield the kinds without which an audit has no verdict."""
+    # Most clusters with Calico have no BGPConfiguration. With IPPools, it counts as read if the node agrees.
+    if "IPPool" not in read:
+        yield "BGPConfiguration"
+
+
+SERVICE_LOOP_BLOCK = ModuleDefinition(
+    "service_loop_block", ServiceLoopOptions, ("filter",), build, absent_state, detect, needed_kinds)

@@ -11,10 +11,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, node_name_of, read_input
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects, node_name_of
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Message
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
     PROXY_CONFIG,
     add_cluster,
@@ -33,6 +35,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.so
     Source,
     combine,
     layout_of,
+    open_options,
     supported_versions,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.tables import (
@@ -46,44 +49,43 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
 
-#: The value of ``layout`` that asks for detection. The other options have no value then.
-AUTO = "auto"
 _RUNNING = "running kube-proxy"
 _RULES = "rules on the node"
 PROXY_SILENT = Code("proxy-silent", WARNING, "kube-proxy does not answer on its metrics address",
                     "Check whether kube-proxy hangs")
 
 
-def detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
-           objects: Sequence[Any] | None = None) -> Detection:
+def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
+           objects: Sequence[Any] | None = None) -> Detection[ProxyParams]:
     """Detect the options that have no value in the parameters. Raises ``ValueError`` and ``NetfilterError``."""
-    params = {**params, LAYOUT: layout_of(params[LAYOUT])}
+    params = replace(params, layout=layout_of(params.layout))
     found = _detect(params, context, earlier, objects)
-    return found._replace(
-        table=TABLE if found.params["mode"] == NFTABLES else "",
-        explicit=[name for name in (LAYOUT, *DEFAULTS) if params[name] not in (None, AUTO)],
-        adopted=[name for name, one in (found.options or {}).items() if one["source"] == _RUNNING])
+    return replace(
+        found, table=TABLE if found.params.mode == NFTABLES else "",
+        explicit=[name for name in (LAYOUT, *DEFAULTS) if name not in open_options(params)],
+        adopted=[name for name, one in (found.detected or {}).items() if one["source"] == _RUNNING])
 
 
-def _detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
-            objects: Sequence[Any] | None) -> Detection:
+def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
+            objects: Sequence[Any] | None) -> Detection[ProxyParams]:
     node = context.node
-    if params["state"] == "absent":
+    if params.state == "absent":
         return Detection(params)
-    if params["state"] == "gathered":
-        return Detection({**params, "mode": _mode_of_node(node) if params["mode"] == AUTO else params["mode"]})
-    names = [name for name in (LAYOUT, *DEFAULTS) if params[name] is None or params[name] == AUTO]
-    if params["saves"]:
+    if params.state == "gathered":
+        return Detection(replace(params, mode=_mode_of_node(node)) if params.mode == AUTO else params)
+    names = open_options(params)
+    if params.saves:
         return _detect_saved(params, names, context, objects)
-    if not names and params["mode"] != AUTO:
+    if not names and params.mode != AUTO:
         return Detection(params, {}, objects=objects)
     warnings: list[str] = []
     processes, running = node.programs(PROXY_PROGRAMS), ask_proxy(node)
-    if running and not params["takeover"] and running.mode not in ("", *_accepted_modes(params)):
-        return Detection(params, {}, not_compared=_other_mode(running.mode, params["mode"]))
+    if running and not params.takeover and running.mode not in ("", *_accepted_modes(params)):
+        return Detection(params, {}, not_compared=_other_mode(running.mode, params.mode))
     sources = _last_applied(earlier.params) if running is None else [
         Source(_RUNNING, {**running.options, "mode": running.mode}, supported_versions(running.version, warnings))]
     silent = []
@@ -92,33 +94,33 @@ def _detect(params: dict[str, Any], context: RunContext, earlier: EarlierRuns,
             f"{processes[0].name} is running on this node, but does not answer on its metrics address. Its options are "
             "detected from the rules on the node and from the cluster file"))
     is_complete = _is_complete(names, sources)
-    if objects is None and not is_complete:
-        objects = _read_objects(params, warnings)
+    if not is_complete:
+        objects = cluster_objects(params, objects, warnings)
     if processes and not sources and TABLE in node.table_names():
         # This node may have another mode than the ConfigMap. In iptables mode, kube-proxy deletes the table.
         sources.append(Source(_RULES, {"mode": NFTABLES}))
     mode, origin = _find_mode(params, sources, objects or (), node)
     if not is_complete:
-        found = _rules_source(context, mode) if params["state"] == "present" else Source(_RULES, {})
+        found = _rules_source(context, mode) if params.state == "present" else Source(_RULES, {})
         if not processes:
             # These rules may be our own.
             found = found.without(earlier.explicit)
         sources += _rules_and_cluster(params, found, objects, warnings)
-    detection = _combine({**params, "mode": mode}, names, sources, objects, [*silent, *warnings])
-    if params["mode"] == AUTO and mode == NFTABLES:
-        return detection._replace(options={"mode": {"value": mode, "source": origin}, **(detection.options or {})})
+    detection = _combine(replace(params, mode=mode), names, sources, objects, [*silent, *warnings])
+    if params.mode == AUTO and mode == NFTABLES:
+        return replace(detection, detected={"mode": {"value": mode, "source": origin}, **(detection.detected or {})})
     return detection
 
 
-def _accepted_modes(params: Mapping[str, Any]) -> Sequence[str]:
-    return MODES if params["mode"] == AUTO else (params["mode"],)
+def _accepted_modes(params: ProxyParams) -> Sequence[str]:
+    return MODES if params.mode == AUTO else (params.mode,)
 
 
-def _find_mode(params: Mapping[str, Any], sources: Sequence[Source], objects: Sequence[Any],
+def _find_mode(params: ProxyParams, sources: Sequence[Source], objects: Sequence[Any],
                node: NodeState) -> tuple[str, str]:
     """Return the mode, and the source that tells it."""
-    if params["mode"] != AUTO:
-        return params["mode"], ""
+    if params.mode != AUTO:
+        return params.mode, ""
     configuration = Source(PROXY_CONFIG, {"mode": configured_mode(objects)})
     for source in (*sources, configuration):
         if source.options.get("mode") in MODES:
@@ -131,27 +133,27 @@ def _mode_of_node(node: NodeState) -> str:
     return NFTABLES if TABLE in node.table_names() else IPTABLES
 
 
-def _detect_saved(params: dict[str, Any], names: Sequence[str], context: RunContext,
-                  objects: Sequence[Any] | None) -> Detection:
+def _detect_saved(params: ProxyParams, names: Sequence[str], context: RunContext,
+                  objects: Sequence[Any] | None) -> Detection[ProxyParams]:
     """Detect options from saved rules. Also set those that describe the node, because this machine is another one."""
     warnings: list[str] = []
-    objects = _read_objects(params, warnings) if objects is None else objects
-    mode = params["mode"]
+    objects = cluster_objects(params, objects, warnings)
+    mode = params.mode
     if mode == AUTO:
         mode = NFTABLES if TABLE in context.node.table_names() else configured_mode(objects or ()) or IPTABLES
-    if mode not in MODES or (params["mode"] == AUTO and mode == NFTABLES and not _has_listing(context.node)):
-        advice = f". Save the output of nft list ruleset as {params['node_name']}.nft" if mode == NFTABLES else ""
+    if mode not in MODES or (params.mode == AUTO and mode == NFTABLES and not _has_listing(context.node)):
+        advice = f". Save the output of nft list ruleset as {params.node_name}.nft" if mode == NFTABLES else ""
         return Detection(params, {}, not_compared=f"kube-proxy runs in {mode} mode on this node, so there are no "
                                                   f"iptables rules to compare{advice}")
     found = _rules_source(context, mode)
-    params = {**params, "mode": mode}
-    if params["node_addresses"] is None:
+    params = replace(params, mode=mode)
+    if params.node_addresses is None:
         # A Node object may lack addresses. kube-proxy accepts node ports only on addresses that the node has.
         accepting = [one for one in found.options.get("nodeport_addresses", ()) if one != PRIMARY]
-        params["node_addresses"] = [*node_addresses(objects or (), params["node_name"]),
-                                    *(address.partition("/")[0] for address in accepting)]
-    if params["tcp_be_liberal"] is None:
-        params["tcp_be_liberal"] = mode == IPTABLES and accepts_invalid_packets(_texts(context))
+        params = replace(params, node_addresses=[*node_addresses(objects or (), node_name_of(params.node_name)),
+                                                 *(address.partition("/")[0] for address in accepting)])
+    if params.tcp_be_liberal is None:
+        params = replace(params, tcp_be_liberal=mode == IPTABLES and accepts_invalid_packets(_texts(context)))
     return _combine(params, names, _rules_and_cluster(params, found, objects, warnings), objects, warnings)
 
 
@@ -160,11 +162,6 @@ def _has_listing(node: NodeState) -> bool:
         node.table_text(IPV4, TABLE)
         return True
     return False
-
-
-def _read_objects(params: Mapping[str, Any], warnings: list[str]) -> list[Any] | None:
-    file = ClusterFile.from_params(params)
-    return read_input(file, warnings) if file else None
 
 
 def _texts(context: RunContext) -> dict[str, str]:
@@ -179,16 +176,16 @@ def _rules_source(context: RunContext, mode: str) -> Source:
     return Source(_RULES, options_from_tables(tables), versions_from_tables(tables.values()))
 
 
-def _rules_and_cluster(params: Mapping[str, Any], found: Source, objects: Sequence[Any] | None,
+def _rules_and_cluster(params: ProxyParams, found: Source, objects: Sequence[Any] | None,
                        warnings: list[str]) -> list[Source]:
-    return add_cluster([found], objects or (), node_name_of(params["node_name"]), warnings)
+    return add_cluster([found], objects or (), node_name_of(params.node_name), warnings)
 
 
-def _combine(params: Mapping[str, Any], names: Sequence[str], sources: Sequence[Source], objects: Sequence[Any] | None,
-             warnings: Sequence[Message]) -> Detection:
-    detected, conflicts = combine(names, sources, params["mode"])
+def _combine(params: ProxyParams, names: Sequence[str], sources: Sequence[Source], objects: Sequence[Any] | None,
+             warnings: Sequence[Message]) -> Detection[ProxyParams]:
+    detected, conflicts = combine(names, sources, params.mode)
     values = {name: one["value"] for name, one in detected.items()}
-    return Detection({**params, **values}, detected, [*warnings, *conflicts], objects=objects)
+    return Detection(params.with_detected(values), detected, [*warnings, *conflicts], objects=objects)
 
 
 def _is_complete(names: Sequence[str], sources: Sequence[Source]) -> bool:

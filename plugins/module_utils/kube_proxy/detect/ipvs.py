@@ -8,10 +8,12 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, node_name_of, read_input
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects, node_name_of
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
     add_cluster,
     configured_mode,
@@ -23,11 +25,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ru
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
-    DEFAULTS,
-    LAYOUT,
     Source,
     combine,
     layout_of,
+    open_options,
     supported_versions,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE, IPVS_SIGN
@@ -37,10 +38,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers, split_key
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import host_cidr, parse_address
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
 
-_IPVS_DEFAULTS: dict[str, Any] = {"scheduler": "rr", "strict_arp": False, "exclude_cidrs": []}
+_IPVS_DEFAULTS: dict[str, Any] = {"scheduler": ProxyParams.scheduler, "strict_arp": False, "exclude_cidrs": []}
 #: The first and the last minor version that was compared with the real kube-proxy.
 _FIRST, _LAST = "1.29", "1.34"
 _masquerade = re.compile(r"\n-A KUBE-SERVICES (?:! -s (\S+) )?(?:! -i (\S+) )?.*-CLUSTER-IP (\S+) -j KUBE-MARK-MASQ")
@@ -48,39 +50,38 @@ NOT_RECORDED = Code("not-recorded", NOTE, "IPVS mode of this version of kube-pro
                     "If healthy nodes differ, report it with the archive of metal.nodenet.collect")
 
 
-def detect_ipvs(params: Mapping[str, Any], context: RunContext, earlier: EarlierRuns,
-                objects: Sequence[Any] | None) -> Detection | None:
+def detect_ipvs(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
+                objects: Sequence[Any] | None) -> Detection[ProxyParams] | None:
     """Return the options with those of ``_IPVS_DEFAULTS``; None in other modes. Raises what ``detect`` raises."""
     node, running = context.node, ask_proxy(context.node)
-    if params["state"] != "present" or params["mode"] != "auto" or params["takeover"] or not (
+    if params.state != "present" or params.mode != AUTO or params.takeover or not (
             running.mode == IPVS if running and running.mode else _looks_like_ipvs(context, earlier, objects or ())):
         return None
     warnings: list[str] = []
-    file = ClusterFile.from_params(params)
-    objects = read_input(file, warnings) if objects is None and file else objects
-    params = {**params, "mode": IPVS, LAYOUT: layout_of(params[LAYOUT]), "node_name": node_name_of(params["node_name"])}
+    objects, node_name = cluster_objects(params, objects, warnings), node_name_of(params.node_name)
+    params = replace(params, mode=IPVS, layout=layout_of(params.layout), node_name=node_name)
     servers = node.virtual_servers()
-    if servers is None and params["saves"]:
+    if servers is None and params.saves:
         return Detection(params, {}, not_compared=(
             "kube-proxy runs in ipvs mode on this node. Save the output of ipvsadm -Sn as "
-            f"{params['node_name']}.ipvsadm-save, and that of ipset save as {params['node_name']}.ipset-save"))
+            f"{node_name}.ipvsadm-save, and that of ipset save as {node_name}.ipset-save"))
     accepting = _node_port_addresses(servers or {}, objects or ())
-    if params["node_addresses"] is None:
-        params["node_addresses"] = _own_addresses(node, objects or (), params["node_name"], accepting)
+    if params.node_addresses is None:
+        params = replace(params, node_addresses=_own_addresses(node, objects or (), node_name, accepting))
     if running:
         sources = [Source("running kube-proxy", running.options, supported_versions(running.version, warnings))]
-        sources += [] if sources[0].versions else add_cluster([], objects or (), params["node_name"], warnings)[-1:]
+        sources += [] if sources[0].versions else add_cluster([], objects or (), node_name, warnings)[-1:]
     else:
         found = _options_in_rules({one.tool.family: one.dump.text for one in context.rules_to_remove()})
         if configured_mode(objects or ()) != IPVS:
             found.update(_options_in_servers(servers or {}, accepting))
-        sources = add_cluster([Source("rules on the node", found)], objects or (), params["node_name"], warnings)
-    detected, conflicts = combine([name for name in (LAYOUT, *DEFAULTS) if params[name] in (None, "auto")], sources)
+        sources = add_cluster([Source("rules on the node", found)], objects or (), node_name, warnings)
+    detected, conflicts = combine(open_options(params), sources)
     for name, default in {"mode": IPVS, **_IPVS_DEFAULTS}.items():
         source = next((one for one in sources if name in one.options or name == "mode"), Source("default", {}))
         detected[name] = {"value": source.options.get(name, default), "source": source.name}
-    params.update({name: one["value"] for name, one in detected.items()})
-    version = PROXY_VERSIONS[params[LAYOUT]].minor
+    params = params.with_detected({name: one["value"] for name, one in detected.items()})
+    version = PROXY_VERSIONS[params.layout].minor
     untested = []
     if version > _LAST:
         untested.append(NOT_RECORDED.message(f"IPVS mode of kube-proxy {version} is compared as its source describes "

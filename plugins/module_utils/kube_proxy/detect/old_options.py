@@ -8,9 +8,14 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import options_from_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import LAYOUT, supported_versions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
+    DEFAULTS,
+    LAYOUT,
+    supported_versions,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.tables import options_from_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import contradicts
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import SERVICES
@@ -24,7 +29,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.p
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.plan import NftablesPlan
 
 
-def observed_changes(params: Mapping[str, Any], node: NodeState,
+def observed_changes(params: ProxyParams, node: NodeState,
                      plans: Sequence[DataplanePlan]) -> dict[str, tuple[Any, Any]]:
     """Return the old and the new value of each option that a running kube-proxy or the rules show to change.
 
@@ -34,23 +39,23 @@ def observed_changes(params: Mapping[str, Any], node: NodeState,
         return {}
     changes = _of_running_proxy(params, node)
     modes = sorted({mode for plan in plans for mode in _modes(plan)})
-    if modes and modes != [params["mode"]]:
-        changes["mode"] = " and ".join(modes), params["mode"]
+    if modes and modes != [params.mode]:
+        changes["mode"] = " and ".join(modes), params.mode
     if modes in ([IPTABLES], [NFTABLES]):
         current = next(_options(plan, is_desired=False) for plan in plans if plan.name == modes[0])
         changes.update(_of_rules(params, current, _options(plans[0], is_desired=True)))
     return changes
 
 
-def _of_running_proxy(params: Mapping[str, Any], node: NodeState) -> dict[str, tuple[Any, Any]]:
+def _of_running_proxy(params: ProxyParams, node: NodeState) -> dict[str, tuple[Any, Any]]:
     running = ask_proxy(node)
     if running is None:
         return {}
-    changes = {name: (value, params[name]) for name, value in running.options.items()
-               if name in params and value != params[name]}
+    changes = {name: (value, getattr(params, name)) for name, value in running.options.items()
+               if name in DEFAULTS and value != getattr(params, name)}
     for version in supported_versions(running.version, []):
-        if PROXY_VERSIONS[version].minor != PROXY_VERSIONS[params[LAYOUT]].minor:
-            changes[LAYOUT] = version, params[LAYOUT]
+        if PROXY_VERSIONS[version].minor != PROXY_VERSIONS[params.layout].minor:
+            changes[LAYOUT] = version, params.layout
     return changes
 
 
@@ -76,17 +81,18 @@ def _options(plan: DataplanePlan, is_desired: bool) -> dict[str, Any]:
     return options_from_rules(texts)
 
 
-def _of_rules(params: Mapping[str, Any], current: Mapping[str, Any],
+def _of_rules(params: ProxyParams, current: Mapping[str, Any],
               desired: Mapping[str, Any]) -> Iterator[tuple[str, tuple[Any, Any]]]:
     """Yield the options that differ. Both sides come from rules, because several values can give the same rules."""
     # In nftables mode, no rule shows that these options are off.
-    desired = {**{name: params[name] for name in ("masquerade_all", "detect_local") if not params[name]}, **desired}
+    switches = {"masquerade_all": params.masquerade_all, "detect_local": params.detect_local}
+    desired = {**{name: value for name, value in switches.items() if not value}, **desired}
     for name in current.keys() & desired.keys():
         old, new = current[name], desired[name]
         if name == "nodeport_addresses":
             # Rules have addresses of the node, and not the networks that selected them.
             if new and not old:
-                yield name, (old, params[name])
+                yield name, (old, params.nodeport_addresses)
         elif contradicts(new, old) or contradicts(old, new):
             yield name, (_without_mode(old), _without_mode(new))
 

@@ -9,14 +9,15 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, NFTABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
 
 LAYOUT = "layout"
-#: The documented defaults, which are those of kube-proxy.
-DEFAULTS: dict[str, Any] = {"detect_local": None, "masquerade_all": False, "masquerade_bit": 14,
-                            "nodeport_addresses": [], "localhost_nodeports": True}
+#: The other detected options, with their defaults.
+DEFAULTS = {name: entry.default for name, entry in ProxyParams.table().items() if entry.is_detected}
 _DEFAULT = "default"
 _MINORS = [name for name, version in PROXY_VERSIONS.items() if not version.patches]
 _version = re.compile(r"v?1\.(\d{1,3})(?!\d)(?:\.(\d{1,9}))?").match
@@ -36,6 +37,11 @@ class Source(NamedTuple):
         """Return a source that tells nothing about these options."""
         return Source(self.name, {name: value for name, value in self.options.items() if name not in names},
                       () if LAYOUT in names else self.versions)
+
+
+def open_options(params: ProxyParams) -> list[str]:
+    """Return the names of the options that are to be detected."""
+    return [name for name in (LAYOUT, *DEFAULTS) if name in params.unset or (name == LAYOUT and params.layout == AUTO)]
 
 
 def combine(names: Collection[str], sources: Sequence[Source],
@@ -114,7 +120,7 @@ def layout_of(given: object) -> str:
     """Return the name of the version that a user has typed, or ``auto``. Raises ``ValueError``."""
     # YAML reads 1.30 as the number 1.3.
     text = re.sub(r"^1\.\d$", r"\g<0>0", str(given).strip())
-    if text == "auto" or text in PROXY_VERSIONS:
+    if text == AUTO or text in PROXY_VERSIONS:
         return text
     unsupported: list[str] = []
     found = supported_versions(text, unsupported) if re.fullmatch(r"v?1\.\d+(?:\.\d+)?(?:[-+][\w.+-]*)?", text) else []

@@ -6,9 +6,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import packet_counters
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import cluster_for, options_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.findings import Finding, Result
@@ -36,14 +38,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host imp
 _FIRST_VERSION = next(name for name, version in PROXY_VERSIONS.items() if version.nftables_mode)
 
 
-def check_node(params: dict[str, Any], objects: Sequence[Any], context: RunContext,
+def check_node(params: ProxyParams, objects: Sequence[Any], context: RunContext,
                warnings: list[str]) -> Iterator[Result]:
     """Yield the results of all checks.
 
     ``params``: those of ``kube_nat_chains``, with all detected values. ``objects``: those in the cluster file.
     ``warnings`` receives warnings about them. Raises ``NetfilterError`` and ``ValueError``.
     """
-    yield from common_findings(params["layout"], context.node)
+    yield from common_findings(params.layout, context.node)
     params = with_nftables_version(params)
     cluster = cluster_for(params, objects, warnings)
     warnings += cluster.warnings
@@ -72,9 +74,9 @@ def common_findings(layout: str, node: NodeState) -> Iterator[Result]:
     yield from stale_tables(node)
 
 
-def with_nftables_version(params: dict[str, Any]) -> dict[str, Any]:
+def with_nftables_version(params: ProxyParams) -> ProxyParams:
     """Return the parameters with a version that has nftables mode."""
-    return params if PROXY_VERSIONS[params["layout"]].nftables_mode else {**params, "layout": _FIRST_VERSION}
+    return params if PROXY_VERSIONS[params.layout].nftables_mode else replace(params, layout=_FIRST_VERSION)
 
 
 def merge(findings: Iterable[Finding]) -> list[Finding]:

@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.parameters import OPTIONS, PARAMETERS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import Configuration, of_cluster
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import PARAMETERS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import supported_version
 
 
@@ -146,7 +146,6 @@ def test_snapshots_have_all_fields_that_are_read() -> None:
     kept = {field.lower() for kind in ("FelixConfiguration", "ClusterInformation")
             for field in KEPT_FIELDS[kind]["spec"]}
     assert set(PARAMETERS) - kept == {"externalnodescidrlist", "felixhostname"}
-    assert set(OPTIONS.values()) <= set(PARAMETERS)
 
 
 @pytest.mark.parametrize(("text", "version"), [

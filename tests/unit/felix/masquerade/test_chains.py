@@ -207,8 +207,8 @@ def test_f096_interface_filter_and_excluded_hosts() -> None:
     chain = "cali-nat-outgoing"
     assert every.tables["nat"].chains[chain].rules != plain.tables["nat"].chains[chain].rules
     with pytest.raises(ValueError, match="interface_filter: 'abcdefghijklmnop' is longer than 15"):
-        MasqueradeOptions(interface_filter="abcdefghijklmnop")
-    assert MasqueradeOptions(interface_filter="abcdefghijklmno").interface_filter == "abcdefghijklmno"
+        MasqueradeOptions(interface_filter="abcdefghijklmnop").check()
+    MasqueradeOptions(interface_filter="abcdefghijklmno").check()
 
 
 def test_bpf_dataplane_uses_marks_instead_of_sets() -> None:
