@@ -15,9 +15,7 @@ from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import WARNINGS
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, CACHE_SUFFIX
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.imposed import imposed_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import with_options
@@ -27,7 +25,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables, rewrite_messages
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.diff import with_explained_diff
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder, without_index
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 
 display = Display()
@@ -45,11 +44,11 @@ class ActionModule(ActionBase):
         warn_about_unknown(variables)
         recorder = self._recorder(variables)
         if recorder is None:
-            return _with_traffic_in_diff(failing_if_lost(lambda: self._run_module(variables), variables))
+            return with_explained_diff(without_index(failing_if_lost(lambda: self._run_module(variables), variables)))
         if not boolean(self._variable(variables, "nodenet_results_only"), strict=False):
             result = self._run_module(variables)
             recorder.write(result)
-            return result
+            return without_index(result)
         try:
             result = self._run_module(variables)
         except AnsibleConnectionFailure as error:
@@ -119,17 +118,3 @@ class ActionModule(ActionBase):
 
     def _variable(self, variables: dict[str, Any], name: str) -> Any:
         return self._templar.template(variables[name]) if name in variables else None
-
-
-def _with_traffic_in_diff(result: dict[str, Any]) -> dict[str, Any]:
-    """Show above the diff what a plan changes for connections."""
-    traffic = result.get("traffic")
-    if not traffic or not result.get("diff"):
-        return result
-    lines = [change["text"] for change in traffic["changes"]]
-    if traffic["count"] > len(lines):
-        lines.append(f"{traffic['count'] - len(lines)} more changes")
-    if not traffic["complete"]:
-        lines.append(unfinished_of(traffic))
-    text = "".join(f"# {printable(line)}\n" for line in lines or ["no change for connections"])
-    return {**result, "diff": [{"prepared": f"# What changes for connections:\n{text}"}, *result["diff"]]}

@@ -25,7 +25,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
     public_result,
     unpack,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import FAILED, NOTE, Code, Finding, verdict_of
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
+    FAILED,
+    worst_verdict,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
@@ -45,7 +48,13 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder, error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import (
+    SUSPICIOUS_INPUT,
+    UNREACHABLE,
+    Recorder,
+    error_of,
+    without_index,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import (
     KUBE_PROXY,
     Variables,
@@ -58,9 +67,6 @@ display = Display()
 # Ansible imports this file once, and runs it for each host.
 _ARGUMENTS = documented_arguments(DOCUMENTATION)
 
-SUSPICIOUS_INPUT = Code(
-    "suspicious-input", NOTE, "plan and apply would refuse this input: it is empty, has lost many Services, or has "
-    "networks that overlap", "Check the source of the cluster before you plan or apply")
 
 
 class ActionModule(ActionBase):
@@ -91,7 +97,7 @@ class ActionModule(ActionBase):
             if self._variables.is_on("nodenet_results_only"):
                 # The report shows the rest. Ansible keeps the results of all hosts in one process.
                 return {"changed": False, "skipped": result["verdict"] == FAILED, "verdict": result["verdict"]}
-        return result
+        return without_index(result)
 
     def _audit(self, arguments: dict[str, Any], host: str) -> dict[str, Any]:
         given = arguments["modules"]
@@ -121,9 +127,9 @@ class ActionModule(ActionBase):
         # Reports read the findings of the modules.
         next(iter(results.values()))["findings"] += [SUSPICIOUS_INPUT.finding(note).to_json()
                                                      for note in arguments["snapshot"].get("notes") or ()]
-        findings = dict.fromkeys(Finding.from_json(one) for result in results.values() for one in result["findings"])
-        return {"changed": False, "verdict": verdict_of(findings), "findings": [one.to_json() for one in findings],
-                "modules": json.loads(json.dumps(results))}
+        findings = {json.dumps(finding): finding for result in results.values() for finding in result["findings"]}
+        return {"changed": False, "verdict": worst_verdict({finding["severity"] for finding in findings.values()}),
+                "findings": list(findings.values()), "modules": json.loads(json.dumps(results))}
 
     def _audit_node(self, request: AuditRequest, arguments: dict[str, Any], host: str) -> dict[str, Any]:
         changes, collected = arguments["snapshot"].get("changes"), Collected() if arguments["collect"] else None

@@ -31,7 +31,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_p
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import (
     audit_fails_on,
     failure_message,
-    for_input,
     plan_fails_on,
     plan_failure_message,
     without_ignored,
@@ -156,7 +155,7 @@ def _report_audit(audit: Audit, arguments: Mapping[str, Any], about: dict[str, s
                   results: Path | None = None) -> dict[str, Any]:
     not_compared = set(audit.hosts_with(UNKNOWN))
     audit, ignored = without_ignored(audit, arguments["ignore"])
-    fail_on = for_input(audit_fails_on(arguments["fail_on"]), audit)
+    fail_on = audit_fails_on(arguments["fail_on"], audit)
     differing = read_groups(results, audit.differing) if results else []
     notes = [*_file_age(audit, arguments["snapshot"]), *([f"Ignored findings: {ignored}", ""] if ignored else ())]
     data, paths = audit_data(audit, about), {}

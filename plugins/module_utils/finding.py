@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, Union
 
 ERROR, DRIFT, UNKNOWN, INFO, WARNING = "error", "drift", "unknown", "info", "warning"
@@ -107,5 +107,9 @@ def merge_subjects(findings: Iterable[Finding]) -> dict[Finding, Finding]:
 
 def verdict_of(findings: Iterable[Finding]) -> str:
     """Return the verdict about a node."""
-    severities = {one.severity for one in findings}
+    return worst_verdict({one.severity for one in findings})
+
+
+def worst_verdict(severities: Collection[str]) -> str:
+    """Return the verdict about a node whose findings have these severities."""
     return next((verdict for severity, verdict in VERDICTS.items() if severity in severities), OK)

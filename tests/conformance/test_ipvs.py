@@ -121,7 +121,7 @@ def test_a_sync_in_progress_is_no_drift_but_an_older_state_is(tmp_path):
     [comparison] = audit_request(saved.items, saves=str(saved.path)).comparisons().values()
     recent, older = (Window(saved.items, changes, start).compare(comparison, SavedState(str(saved.path)))
                      for start in (5, 15))
-    assert recent.to_json()["diff"] == ()
+    assert recent.to_json()["diff"] == []
     assert older.differences.kinds["stale"].names == [WEB]
 
 

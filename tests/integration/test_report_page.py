@@ -147,11 +147,11 @@ def test_paper_shows_all_rules_on_white(show: OpenPage, results: Path) -> None:
 
 
 def test_a_wide_diagram_fits_and_missing_is_not_green(show: OpenPage, results: Path) -> None:
-    before, after, changes = build_service("default/web:http", "[2001:db8:5::5]:80", ["[fd00:10:244:1::11]:8080"],
-                                           ["[fd00:10:244:1::12]:8080"])
+    sections, changes = build_service("default/web:http", "[2001:db8:5::5]:80", ["[fd00:10:244:1::11]:8080"],
+                                      ["[fd00:10:244:1::12]:8080"])
     for outcome in (one for change in changes for side in ("before", "after") for one in change[side]):
         outcome["chains"] = [f"KUBE-{kind}-ABCDEFGHIJKLMNOP" for kind in ("FW", "EXT", "SVC", "SEP")]
-    record(results, "a1", **build_result((before, after, changes)))
+    record(results, "a1", **build_result((sections, changes)))
     page = show(audit(results), viewport={"width": 1200, "height": 800})
     for diagram in page.locator(".diagram").all():
         assert diagram.evaluate("one => one.firstElementChild.getAttribute('width') <= one.clientWidth")

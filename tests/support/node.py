@@ -27,6 +27,7 @@ from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.testing import patch_module_args
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import result_cache
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import WARNINGS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
 _CLONE_NEWNET = 0x40000000
@@ -134,6 +135,7 @@ class Node:
         assert output.strip(), f"the module said nothing (exit {code})"
         result: Result = json.loads(output.strip().splitlines()[-1])
         assert "traceback" not in result, result["traceback"]
+        result.pop(DIFF_INDEX, None)
         result["warnings"] = result.pop(WARNINGS, []) + [
             json.loads(line[len(_WARNING):]) for line in output.splitlines() if line.startswith(_WARNING)]
         return result

@@ -16,9 +16,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.
     endpoint_chain,
     port_hash,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import (
+    DIFF_INDEX,
+    DiffEntry,
+    Section,
+    changed_names,
+)
 
-#: What ``build_service`` returns: the text of a diff before and after, and the changes for connections.
-Part = tuple[str, str, list[dict[str, Any]]]
+#: What ``build_service`` returns: the sections of a diff, and the changes for connections.
+Part = tuple[list[Section], list[dict[str, Any]]]
 
 
 def record(folder: Path, host: str, module: str = "kube_nat_chains", **result: Any) -> None:
@@ -28,47 +34,52 @@ def record(folder: Path, host: str, module: str = "kube_nat_chains", **result: A
     (folder / host / f"{module}.json").write_text(json.dumps(whole))
 
 
+def diff_fields(*entries: DiffEntry) -> dict[str, Any]:
+    """Return the fields of a result that has this diff."""
+    return {"diff": [entry.to_json() for entry in entries], DIFF_INDEX: [entry.index_json() for entry in entries]}
+
+
 def build_service(name: str, address: str, before: Sequence[str], after: Sequence[str],
                   sources: Iterable[str] = ("pods", "this node")) -> Part:
     """Return a change of the endpoints of a service port."""
     old, new = (_rules(name, side) for side in (before, after))
-    texts = ["".join(f"# {heading}\n" + "".join(f"{rule}\n" for rule in side.get(heading, []))
-                     for heading in sorted({**old, **new}) if old.get(heading) != new.get(heading))
-             for side in (old, new)]
+    sections = [Section(chain, old.get((chain, title), []), new.get((chain, title), []), title)
+                for chain, title in sorted({**old, **new}) if old.get((chain, title)) != new.get((chain, title))]
     outcomes = [_outcomes(name, side) for side in (before, after)]
     effect = "endpoints" if before and after else "delivered" if after else "rejected"
     changes = [{"service": name, "protocol": "tcp", "destination": address, "source": source, "effects": [effect],
                 "before": outcomes[0], "after": outcomes[1],
                 "text": f"{name} {address} from {source}: {_text(outcomes[0])} → {_text(outcomes[1])}"}
                for source in sources]
-    return texts[0], texts[1], changes
+    return sections, changes
 
 
 def build_result(*parts: Part, **fields: Any) -> dict[str, Any]:
     """Return the result of a module that makes these changes."""
-    before, after = ("".join(part[side] for part in parts) for side in (0, 1))
-    changes = [change for part in parts for change in part[2]]
+    sections = [section for part in parts for section in part[0]]
+    changes = [change for part in parts for change in part[1]]
     effects = [effect for change in changes for effect in change["effects"]]
-    rules = {sign: text.count("\n-A ") for sign, text in (("removed", before), ("added", after))}
+    rules = {"removed": sum(len(section.before) for section in sections),
+             "added": sum(len(section.after) for section in sections)}
     return {"changed": True, "plan": {"rules": {**rules, "changed": 0}}, "plan_sha256": "a1",
-            "diff": [{"before_header": "ipv4 nat", "after_header": "ipv4 nat", "before": before, "after": after}],
+            **diff_fields(DiffEntry("ipv4 nat", sections, changed_names(sections))),
             "traffic": {"count": len(changes), "effects": {effect: effects.count(effect) for effect in effects},
                         "changes": changes}, **fields}
 
 
-def _rules(name: str, endpoints: Sequence[str]) -> dict[str, list[str]]:
-    """Return the rules of a service port by chain, as in a diff."""
+def _rules(name: str, endpoints: Sequence[str]) -> dict[tuple[str, str], list[str]]:
+    """Return the rules of a service port by name and title of their chain."""
     if not endpoints:
         return {}
     port_chain = f"KUBE-SVC-{port_hash(name, 'tcp')}"
-    chains = {port_chain + f": {name} (tcp)": list[str]()}
+    chains = {(port_chain, f"{name} (tcp)"): list[str]()}
     for number, endpoint in enumerate(endpoints):
         chain = endpoint_chain(name, "tcp", endpoint)
         left = len(endpoints) - number
         share = f" -m statistic --mode random --probability {1 / left:.11f}" if left > 1 else ""
-        chains[port_chain + f": {name} (tcp)"].append(
+        chains[port_chain, f"{name} (tcp)"].append(
             f'-A {port_chain} -m comment --comment "{name} -> {endpoint}"{share} -j {chain}')
-        chains[f"{chain}: {name} (tcp) -> {endpoint}"] = [
+        chains[chain, f"{name} (tcp) -> {endpoint}"] = [
             f'-A {chain} -s {endpoint.rpartition(":")[0]}/32 -m comment --comment "{name}" -j KUBE-MARK-MASQ',
             f'-A {chain} -p tcp -m comment --comment "{name}" -m tcp -j DNAT --to-destination {endpoint}']
     return chains

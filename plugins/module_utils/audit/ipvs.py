@@ -34,7 +34,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module im
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, read_cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry, Section
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import (
     ACTIVE,
@@ -221,12 +221,10 @@ def _result(found: Sequence[_Difference], params: ProxyParams, context: RunConte
                      differences=differences)
 
 
-def _diff(found: Sequence[_Difference], limit: int) -> dict[str, str]:
-    before: list[str] = []
-    after = [f"# only the first {limit} of {len(found)} lines (diff_limit)"] if 0 < limit < len(found) else []
+def _diff(found: Sequence[_Difference], limit: int) -> DiffEntry:
+    sections = []
     for owner, group in groupby(found[:limit or None], lambda one: one.owner):
         _owners, removed, added = zip(*group)
-        before += filter(None, [f"# {owner}", *removed])
-        after += filter(None, [f"# {owner}", *added])
-    old, new = ("".join(f"{printable(one)}\n" for one in lines) for lines in (before, after))
-    return {"before_header": "ipvs", "after_header": "ipvs", "before": old, "after": new}
+        sections.append(Section(owner, list(filter(None, removed)), list(filter(None, added))))
+    note = f"only the first {limit} of {len(found)} lines (diff_limit)" if 0 < limit < len(found) else ""
+    return DiffEntry("ipvs", sections, [section.name for section in sections], note)

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple, Protocol, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
@@ -45,8 +46,8 @@ class RunPlan(Protocol):
     def stale_flows(self) -> list[FlowSelector]:
         """Return the flows that are stale when the node has its desired state."""
 
-    def diff(self) -> list[dict[str, str]]:
-        """Return the changes as an Ansible diff."""
+    def diff(self) -> list[DiffEntry]:
+        """Return the changes as a diff."""
 
     def differences(self) -> Differences:
         """Return all changes by name."""

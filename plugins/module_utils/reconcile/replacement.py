@@ -9,6 +9,7 @@ import hashlib
 from collections.abc import Callable, Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, Code
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import (
@@ -50,8 +51,8 @@ class Replacement:
         """
         return [*self._removal.stale_flows(), *self._plan.stale_flows()]
 
-    def diff(self) -> list[dict[str, str]]:
-        """Return the changes as an Ansible diff."""
+    def diff(self) -> list[DiffEntry]:
+        """Return the changes as a diff."""
         return [*self._plan.diff(), *self._removal.diff()]
 
     def differences(self) -> Differences:

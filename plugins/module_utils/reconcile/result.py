@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, Message, text_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import join_port
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import DataplanePlan, PlanSummary
@@ -20,7 +21,7 @@ class RunResult(NamedTuple):
     """What a run or an audit of one module has found and done. None stands for a part that it does not have."""
 
     summary: PlanSummary | None = None
-    diff: Sequence[dict[str, str]] = ()
+    diff: Sequence[DiffEntry] = ()
     #: Which flows are stale, and how many such flows the node had.
     stale_flows: Sequence[FlowSelector] = ()
     flow_count: int = 0
@@ -60,7 +61,7 @@ class RunResult(NamedTuple):
                 "flows": {"added": 0, "changed": 0, "removed": self.flow_count}}
 
     def to_json(self, findings: Iterable[Finding] | None = None) -> dict[str, Any]:
-        """Return the result as the modules document it, without the warnings."""
+        """Return the result as the modules document it, without the warnings, and with the index of the diff."""
         fields: dict[str, Any] = {
             "changed": self.changed, "timings": self.timings, "rendered": self.rendered, "gathered": self.gathered,
             "differences": self.differences and self.differences.to_json(), "traffic": self.traffic,
@@ -68,8 +69,11 @@ class RunResult(NamedTuple):
             "remembered": self.remembered, "not_compared": text_of(self.not_compared) or None,
             "not_judged": self.not_judged, "collected": self.collected}
         if self.summary:
-            fields.update(diff=self.diff, notes=list(self.summary.notes), plan=self.counts,
-                          plan_sha256=self.summary.sha256, stale_flows=describe_flows(self.stale_flows))
+            fields.update(diff=[entry.to_json() for entry in self.diff], notes=list(self.summary.notes),
+                          plan=self.counts, plan_sha256=self.summary.sha256,
+                          stale_flows=describe_flows(self.stale_flows))
+        if self.diff:
+            fields[DIFF_INDEX] = [entry.index_json() for entry in self.diff]
         if self.error:
             fields.update(failed=True, msg=self.error)
         if findings is not None:

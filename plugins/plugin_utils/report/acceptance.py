@@ -9,6 +9,7 @@ from collections.abc import Collection, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import NOTHING_COMPARED
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     BROKEN,
     DIFFERS,
@@ -25,6 +26,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import aud
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, ReportError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import SUSPICIOUS_INPUT
 
 #: The value of ``fail_on`` that concerns plans.
 CHANGES = "changes"
@@ -65,18 +67,18 @@ def _remaining(found: Finding, patterns: Sequence[str]) -> Finding | None:
     return None if "*" in patterns or (found.subject and not total) else found._replace(subject=names, total=total)
 
 
-def audit_fails_on(fail_on: Collection[str]) -> set[str]:
-    """Return the verdicts that fail an audit. A list that only concerns plans must not make every audit pass."""
-    return {BROKEN, DIFFERS, FAILED} if set(fail_on) == {CHANGES} else set(fail_on) - {CHANGES}
+def audit_fails_on(fail_on: Collection[str], audit: Audit) -> set[str]:
+    """Return the verdicts that fail an audit.
 
-
-def for_input(fail_on: set[str], audit: Audit) -> set[str]:
-    """Return the verdicts that fail this audit. If a suspicious input let it check no node, that counts as failed."""
+    A list that only concerns plans must not make every audit pass. If a suspicious input let the audit check no node,
+    that counts as failed.
+    """
+    verdicts = {BROKEN, DIFFERS, FAILED} if set(fail_on) == {CHANGES} else set(fail_on) - {CHANGES}
     codes = [{finding.code for finding in verdict.findings} for verdict in audit.hosts.values()]
-    if FAILED in fail_on and all("not-compared" in host for host in codes) and any(
-            "suspicious-input" in host for host in codes):
-        return fail_on | {NOT_COMPARED}
-    return fail_on
+    if FAILED in verdicts and all(NOTHING_COMPARED.name in host for host in codes) and any(
+            SUSPICIOUS_INPUT.name in host for host in codes):
+        verdicts.add(NOT_COMPARED)
+    return verdicts
 
 
 def plan_fails_on(fail_on: Collection[str]) -> set[str]:

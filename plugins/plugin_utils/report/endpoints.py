@@ -6,36 +6,33 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Collection, Iterable, Iterator, Mapping
+from collections.abc import Collection, Iterable, Mapping
+from itertools import groupby
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry, Section
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import subject_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN
 
 
-def review_diff(changes: Collection[Change], limit: int) -> list[dict[str, str]]:
+def review_diff(changes: Collection[Change], limit: int) -> list[DiffEntry]:
     """Return a diff with an entry for each family and dataplane. ``limit``: that of its lines; 0 for none."""
     entries = []
     for label in dict.fromkeys(one.label for one in changes):
         found = sorted((one for one in changes if one.label == label),
                        key=lambda one: ("/" in one.subject, one.subject))
-        shown = found[:limit or None]
-        rest = f"# {len(found) - limit} more lines than diff_limit, {limit}\n" if len(shown) < len(found) else ""
-        entries.append({"before_header": label, "after_header": label, "before": "".join(_lines(shown, "-")),
-                        "after": "".join(_lines(shown, "+")) + rest})
+        sections = [_section(subject, list(group))
+                    for subject, group in groupby(found[:limit or None], lambda one: one.subject)]
+        note = f"{len(found) - limit} more lines than diff_limit, {limit}" if 0 < limit < len(found) else ""
+        entries.append(DiffEntry(label, sections, [section.name for section in sections], note))
     return entries
 
 
-def _lines(changes: Iterable[Change], sign: str) -> Iterator[str]:
-    subject = None
-    for one in changes:
-        if one.subject != subject:
-            subject = one.subject
-            yield f"# {printable(subject)}\n"
-        if one.sign == sign:
-            yield f"{printable(one.line)}\n"
+def _section(subject: str, changes: Collection[Change]) -> Section:
+    before, after = ([printable(change.line) for change in changes if change.sign == sign] for sign in "-+")
+    return Section(printable(subject), before, after)
 
 
 def review_counts(changes: Iterable[Change]) -> dict[str, dict[str, int]]:

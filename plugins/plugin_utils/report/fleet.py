@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import hashlib
 import json
-import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from datetime import datetime, timezone
+from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied i
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, Names
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
@@ -38,9 +39,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic impor
     read_traffic,
 )
 
-#: Matches a diff line that belongs to a chain or set, and captures its name: of iptables and ipset, or of nftables.
-_match_name = re.compile(r"(?::|-A |add |create )(\S+)|(?:set|map|chain) (\S+): ").match
-
 
 class ReportError(Exception):
     """A result cannot be read."""
@@ -56,8 +54,7 @@ class ModuleResult:
     plan_sha256: str
     #: Number of objects by type (``chains``, ``rules``, …) and change (``added``, ``changed``, ``removed``).
     counts: Mapping[str, Mapping[str, int]]
-    #: Ansible's diff entries.
-    diff: Sequence[Mapping[str, str]]
+    diff: Sequence[DiffEntry]
     warnings: Sequence[str]
     #: Whether the last-applied configuration on the node changes.
     configuration_changed: bool
@@ -75,8 +72,8 @@ class ModuleResult:
     option_changes: Sequence[Mapping[str, Any]] = ()
 
     def changed_names(self) -> dict[str, list[str]]:
-        """Return the names of changed chains and sets by diff header, such as ``ipv4 nat``."""
-        return {entry.get("before_header", ""): _changed_names(entry) for entry in self.diff}
+        """Return the changed chains and sets by diff header, such as ``ipv4 nat``, or why they are left out."""
+        return {entry.header: list(entry.names or filter(None, [entry.note])) for entry in self.diff}
 
 
 @dataclass
@@ -247,9 +244,10 @@ def _without_findings(result: Mapping[str, Any]) -> RunResult:
 
 def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> ModuleResult:
     layout = (result.get("detected") or {}).get("layout") or {}
+    diff = [DiffEntry.from_json(*pair) for pair in zip_longest(result.get("diff") or (), result.get(DIFF_INDEX) or ())]
     return ModuleResult(
         name=name, changed=bool(result.get("changed")), plan_sha256=str(result.get("plan_sha256") or ""),
-        counts=result.get("plan") or {}, diff=result.get("diff") or [], warnings=result.get("warnings") or [],
+        counts=result.get("plan") or {}, diff=diff, warnings=result.get("warnings") or [],
         configuration_changed=bool(result.get("remembered")),
         error=error_of(result), findings=_findings(name, result, now), is_unreachable=bool(result.get("unreachable")),
         version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
@@ -269,23 +267,8 @@ def _group_key(modules: Sequence[ModuleResult]) -> str:
     """Return a key that is equal for hosts with the same changes. Warnings can differ."""
     parts = [[module.name, module.changed, change_keys(module.review["changes"])] if "changes" in module.review else
              [module.name, module.changed, module.plan_sha256, module.configuration_changed,
-              list(map(dict, module.diff)), sorted((module.traffic or {}).get("effects") or ()),
+              module.diff, sorted((module.traffic or {}).get("effects") or ()),
               (module.traffic or {}).get("complete", True)]
              for module in modules]
     parts.append([module.option_changes for module in modules])
     return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()
-
-
-def _changed_names(entry: Mapping[str, str]) -> list[str]:
-    before, after = (entry.get(side, "").splitlines() for side in ("before", "after"))
-    old, new = set(before), set(after)
-    changed_lines = [line for line in before if line not in new] + [line for line in after if line not in old]
-    names = _names(changed_lines)
-    if not names:
-        # A diff over the limit is a single comment. If only the order of lines changes, no line is new.
-        names = [line.removeprefix("# ") for line in changed_lines if line.startswith("#")] or _names(after)
-    return list(dict.fromkeys(names))
-
-
-def _names(lines: Iterable[str]) -> list[str]:
-    return [match[1] or match[2] for match in map(_match_name, lines) if match]

@@ -6,10 +6,11 @@
 from __future__ import annotations
 
 import difflib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group, ModuleResult
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
@@ -115,7 +116,7 @@ def _rows(fleet: Fleet, traffic: bool = False, details: bool = False) -> Iterato
             if not module.changed:
                 continue
             name = module.name
-            for text in (*format_options(module), format_changes(module)):
+            for text in (*format_options(module.option_changes), format_changes(module)):
                 yield nodes, name, text
                 nodes = name = ""
             for place, names in module.changed_names().items() if details else ():
@@ -145,10 +146,9 @@ def format_changes(module: ModuleResult) -> str:
     return ", ".join(parts) or "changes"
 
 
-def format_options(module: ModuleResult) -> list[str]:
+def format_options(changes: Iterable[Mapping[str, Any]]) -> list[str]:
     """Return the options that change, such as ``mode nftables → iptables``."""
-    return [f"{change['name']} {_value(change['before'])} → {_value(change['after'])}"
-            for change in module.option_changes]
+    return [f"{change['name']} {_value(change['before'])} → {_value(change['after'])}" for change in changes]
 
 
 def _value(value: Any) -> str:
@@ -171,7 +171,5 @@ def _group_diff(group: Group) -> Iterator[str]:
             yield from ("", *code_block("diff", _unified_diff(entry)))
 
 
-def _unified_diff(entry: Mapping[str, str]) -> Sequence[str]:
-    before, after = (entry.get(side, "").splitlines() for side in ("before", "after"))
-    return list(difflib.unified_diff(before, after, f"before: {entry.get('before_header', '')}",
-                                     f"after: {entry.get('after_header', '')}", lineterm=""))
+def _unified_diff(entry: DiffEntry) -> Sequence[str]:
+    return list(difflib.unified_diff(*entry.lines(), f"before: {entry.header}", f"after: {entry.header}", lineterm=""))

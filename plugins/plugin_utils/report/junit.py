@@ -76,7 +76,7 @@ def plan_cases(fleet: Fleet, fail_on: Collection[str]) -> Iterator[Case]:
     """Yield the cases of a plan. A change is what a plan is for, so it passes unless ``fail_on`` has it."""
     for group in fleet.groups:
         details = [f"{module.name}: {text}" for module in group.modules if module.changed
-                   for text in (*format_options(module), format_changes(module))]
+                   for text in (*format_options(module.option_changes), format_changes(module))]
         traffic = group.traffic(PLAN)
         details += [f"traffic {line}" for line in harmful_lines(traffic, PLAN)] if traffic else []
         for host in group.hosts:

@@ -14,7 +14,8 @@ from typing import Any
 
 import ansible.constants as C
 from ansible.errors import AnsibleActionFail
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import ERROR, Code
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import ERROR, NOTE, Code
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 
 #: The first word of the message about a failed connection.
@@ -26,6 +27,9 @@ NODE_UNREACHABLE = Code("unreachable", ERROR, "Ansible cannot connect",
                         "Check the address of the node, SSH and the user")
 NO_RESULT = Code("no-result", ERROR, "no task or slice has a result for the node",
                  "Audit this node. If it belongs to a slice, check why that job has no result")
+SUSPICIOUS_INPUT = Code(
+    "suspicious-input", NOTE, "plan and apply would refuse this input: it is empty, has lost many Services, or has "
+    "networks that overlap", "Check the source of the cluster before you plan or apply")
 
 
 def results_folder(path: str) -> Path:
@@ -57,6 +61,14 @@ class Recorder:
             content["warnings"] = [_warning_text(warning) for warning in content["warnings"]]
         os.makedirs(self._folder, mode=0o700, exist_ok=True)
         write_private(self._path, json.dumps(content, default=str).encode())
+
+
+def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the result of a module or of an audit without what only reports need."""
+    public = {key: value for key, value in result.items() if key != DIFF_INDEX}
+    if "modules" in public:
+        public["modules"] = {name: without_index(fields) for name, fields in public["modules"].items()}
+    return public
 
 
 def error_of(result: Mapping[str, Any]) -> str:

@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names as felix_names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import stale_flows_between
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows import stale_flows
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
     BackendError,
     FlowError,
@@ -81,8 +82,8 @@ class RollbackStep(NamedTuple):
         return [f"{self.label} {name}" for name in (
             *(table.table for table in self.plan.tables if table), *(["sets"] if self.sets else []))]
 
-    def diff(self, limit: int) -> list[dict[str, str]]:
-        """Return the changes in the form that modules return."""
+    def diff(self, limit: int) -> list[DiffEntry]:
+        """Return the changes as a diff."""
         return [*set_diffs(self.sets, self.label, limit), *rule_diffs(self.plan, {}, self.label, limit)]
 
     def carry_out(self, notes: list[str]) -> list[str]:
@@ -173,7 +174,7 @@ def describe_steps(steps: Sequence[Step]) -> list[str]:
 
 def diff_steps(steps: Sequence[Step], limit: int) -> list[dict[str, str]]:
     """Return the diff of the steps, in the form that modules return."""
-    return [entry for step in steps for entry in step.diff(limit)]
+    return [entry.to_json() for step in steps for entry in step.diff(limit)]
 
 
 def carry_out(steps: Sequence[Step], log: Callable[[str], None]) -> list[str]:

@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
     service_in,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.stale_flows import select_stale_flows
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
@@ -51,8 +52,8 @@ class TableStep(NamedTuple):
         """Return what the step changes."""
         return [self.label] if self else []
 
-    def diff(self, limit: int) -> list[dict[str, str]]:
-        """Return the changes in the form that modules return."""
+    def diff(self, limit: int) -> list[DiffEntry]:
+        """Return the changes as a diff."""
         return table_diff(self.plan, self.label, service_in, limit)
 
     def carry_out(self, notes: list[str]) -> list[str]:

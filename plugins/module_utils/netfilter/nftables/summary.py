@@ -8,9 +8,14 @@ from __future__ import annotations
 import hashlib
 import json
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import groupby
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import (
+    DiffEntry,
+    Section,
+    changed_names,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import element_text
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, NftChain, NftSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
@@ -25,16 +30,22 @@ class OwnedChange(NamedTuple):
 
     #: The owner; the name of the set or chain if it has none.
     owner: str
-    #: ``table``, ``set NAME``, ``map NAME`` or ``chain NAME``.
-    place: str
+    #: ``table``, ``set``, ``map`` or ``chain``, and its name; empty for the table.
+    kind: str
+    name: str
     removed: Sequence[str]
     added: Sequence[str]
+
+    @property
+    def place(self) -> str:
+        """What a diff shows before each line."""
+        return f"{self.kind} {self.name}" if self.name else self.kind
 
 
 def owned_changes(plan: TablePlan, owner_of: OwnerOf) -> Iterator[OwnedChange]:
     """Yield what changes in a table. An element without a known owner belongs to the owner of its address."""
     if plan.changes_flags:
-        yield OwnedChange(DORMANT, "table", *_flags(plan))
+        yield OwnedChange(DORMANT, "table", "", *_flags(plan))
     addresses: dict[str, str] = {}
     for one in plan.sets:
         for key, rest in (*one.removed.items(), *one.added.items()):
@@ -53,9 +64,9 @@ def owned_changes(plan: TablePlan, owner_of: OwnerOf) -> Iterator[OwnedChange]:
             for index, state in enumerate((one.before, one.after)):
                 lines[index][:0] = state.declaration if state else ()
         for owner, (removed, added) in found.items():
-            yield OwnedChange(owner, f"{kind} {one.name}", removed, added)
+            yield OwnedChange(owner, kind, one.name, removed, added)
     for chain in plan.chains:
-        yield OwnedChange(owner_of(chain.name) or chain.name, f"chain {chain.name}", _lines(chain.before),
+        yield OwnedChange(owner_of(chain.name) or chain.name, "chain", chain.name, _lines(chain.before),
                           _lines(chain.after))
 
 
@@ -73,7 +84,7 @@ def _lines(chain: NftChain | None) -> list[str]:
     return [*chain.declaration, *chain.rules] or ["(no rules)"]
 
 
-def table_diff(plan: TablePlan, name: str, owner_of: OwnerOf, limit: int = 0) -> list[dict[str, str]]:
+def table_diff(plan: TablePlan, name: str, owner_of: OwnerOf, limit: int = 0) -> list[DiffEntry]:
     """Return a diff entry for a table that changes, with a section for each owner.
 
     ``name``: the address family and the table. ``limit``: with more lines than this, there are only counts; 0 means no
@@ -85,18 +96,15 @@ def table_diff(plan: TablePlan, name: str, owner_of: OwnerOf, limit: int = 0) ->
     lines = sum(len(one.removed) + len(one.added) for one in changes)
     if limit and lines > limit:
         owners = len({one.owner for one in changes})
-        return [{"before_header": name, "after_header": name, "before": "",
-                 "after": f"# {owners} services, sets and chains differ (not shown: {lines} lines are more than "
-                          f"diff_limit, {limit})\n"}]
-    before, after, owner = "", "", ""
-    for one in changes:
-        if one.owner != owner:
-            owner = one.owner
-            before += f"# {printable(owner)}\n"
-            after += f"# {printable(owner)}\n"
-        before += "".join(printable(f"{one.place}: {line}") + "\n" for line in one.removed)
-        after += "".join(printable(f"{one.place}: {line}") + "\n" for line in one.added)
-    return [{"before_header": name, "after_header": name, "before": before, "after": after}]
+        return [DiffEntry(name, note=f"{owners} services, sets and chains differ (not shown: {lines} lines are more "
+                                     f"than diff_limit, {limit})")]
+    sections = []
+    for owner, group in groupby(changes, lambda change: change.owner):
+        owned = list(group)
+        sections.append(Section(owner, [f"{change.place}: {line}" for change in owned for line in change.removed],
+                                [f"{change.place}: {line}" for change in owned for line in change.added]))
+    return [DiffEntry(name, sections, changed_names(
+        [Section(change.name, change.removed, change.added) for change in changes if change.name]))]
 
 
 def count_table_changes(plans: Iterable[TablePlan]) -> dict[str, dict[str, int]]:

@@ -10,9 +10,12 @@ with foreign rules, are shown with the changed rules only.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import (
+    DiffEntry,
+    Section,
+    changed_names,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import SetChange
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import (
     ChainWrite,
@@ -24,18 +27,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.comp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import append_line
 
 
-class _Section(NamedTuple):
-    """The part of a diff that shows one chain."""
-
-    chain: str
-    heading: str
-    before: list[str]
-    after: list[str]
-
-
 def rule_diffs(plan: FamilyPlan, titles: Mapping[str, str] | None = None, label: str = "",
-               limit: int = 0) -> list[dict[str, str]]:
-    """Return one Ansible diff entry for each table that changes.
+               limit: int = 0) -> list[DiffEntry]:
+    """Return one diff entry for each table that changes.
 
     Arguments:
         titles: what the names of removed chains stand for; all other chains have their own ``title``
@@ -53,14 +47,12 @@ def rule_diffs(plan: FamilyPlan, titles: Mapping[str, str] | None = None, label:
             diffs.append(_summary(name, lines, limit, f"{new} chains added, {len(table.writes) - new} changed, "
                                                       f"{len(table.removals)} removed"))
             continue
-        sections = sorted(_sections(table, titles or {}), key=lambda section: section.chain)
-        diffs.append({"before_header": name, "after_header": name,
-                      "before": "".join(_text(section.heading, section.before) for section in sections),
-                      "after": "".join(_text(section.heading, section.after) for section in sections)})
+        sections = sorted(_sections(table, titles or {}), key=lambda section: section.name)
+        diffs.append(DiffEntry(name, sections, changed_names(sections)))
     return diffs
 
 
-def set_diffs(changes: Sequence[SetChange], label: str, limit: int = 0) -> list[dict[str, str]]:
+def set_diffs(changes: Sequence[SetChange], label: str, limit: int = 0) -> list[DiffEntry]:
     """Return one diff entry for all ipsets of an address family, none if no set changes."""
     if not changes:
         return []
@@ -68,22 +60,19 @@ def set_diffs(changes: Sequence[SetChange], label: str, limit: int = 0) -> list[
         [change.added for change in changes], [change.removed for change in changes]))
     if limit and added + removed > limit:
         return [_summary(f"{label} sets", added + removed, limit, f"{added} members added, {removed} removed")]
-    before, after = "", ""
+    sections = []
     for change in changes:
         old, new = change.before, change.after
-        heading = f"# set {change.name}"
         old_lines = [f"add {change.name} {member}" for member in change.removed]
         new_lines = [f"add {change.name} {member}" for member in change.added]
-        if change.action == "members":
-            heading += " (only the members that differ)"
-        else:
+        remark = "only the members that differ" if change.action == "members" else ""
+        if change.action != "members":
             if old and not old.unreadable:
                 old_lines.insert(0, f"create {change.name} {old.type} maxelem {old.maxelem}")
             if new:
                 new_lines.insert(0, f"create {change.name} {new.type} maxelem {new.maxelem}")
-        before += _text(heading, old_lines)
-        after += _text(heading, new_lines)
-    return [{"before_header": f"{label} sets", "after_header": f"{label} sets", "before": before, "after": after}]
+        sections.append(Section(change.name, old_lines, new_lines, remark=remark, kind="set"))
+    return [DiffEntry(f"{label} sets", sections, changed_names(sections))]
 
 
 def _estimate_lines(table: TablePlan) -> int:
@@ -91,50 +80,38 @@ def _estimate_lines(table: TablePlan) -> int:
             + sum(map(len, table.removals.values())) + len(table.writes) + len(table.removals))
 
 
-def _summary(name: str, lines: int, limit: int, text: str) -> dict[str, str]:
-    return {"before_header": name, "after_header": name, "before": "",
-            "after": f"# {text} (not shown: {lines} lines are more than diff_limit, {limit})\n"}
+def _summary(name: str, lines: int, limit: int, text: str) -> DiffEntry:
+    return DiffEntry(name, note=f"{text} (not shown: {lines} lines are more than diff_limit, {limit})")
 
 
-def _text(heading: str, lines: Sequence[str]) -> str:
-    # Both sides get the heading, so that the diff shows it as context above the changed lines.
-    return "\n".join(map(printable, [heading, *lines])) + "\n"
-
-
-def _sections(table: TablePlan, titles: Mapping[str, str]) -> Iterator[_Section]:
+def _sections(table: TablePlan, titles: Mapping[str, str]) -> Iterator[Section]:
     yield from map(_edit_section, table.edits)
     yield from map(_write_section, table.writes)
     for name, rules in table.removals.items():
-        yield _Section(name, _heading(name, titles.get(name, "")), _with_declaration(name, rules), [])
+        yield Section(name, _with_declaration(name, rules), [], titles.get(name, ""))
 
 
-def _write_section(write: ChainWrite) -> _Section:
+def _write_section(write: ChainWrite) -> Section:
     chain = write.chain
-    heading = _heading(chain.name, chain.title)
     if write.before is None:
-        return _Section(chain.name, heading, [], _with_declaration(chain.name, chain.rules))
+        return Section(chain.name, [], _with_declaration(chain.name, chain.rules), chain.title)
     removed, added = ([], []) if chain.ordered else changed_rules(write.before, chain.rules)
     if removed or added:
-        return _Section(chain.name, heading + " (only the rules that differ)",
-                        _append_lines(chain.name, removed), _append_lines(chain.name, added))
+        return Section(chain.name, _append_lines(chain.name, removed), _append_lines(chain.name, added), chain.title,
+                       "only the rules that differ")
     # Only the order differs, or it matters: show all rules.
-    return _Section(chain.name, heading, _append_lines(chain.name, write.before),
-                    _append_lines(chain.name, chain.rules))
+    return Section(chain.name, _append_lines(chain.name, write.before), _append_lines(chain.name, chain.rules),
+                   chain.title)
 
 
-def _edit_section(edit: ForeignChainEdit) -> _Section:
+def _edit_section(edit: ForeignChainEdit) -> Section:
     deletions = [(position, rule) for position, rule in enumerate(edit.before, 1) if rule in edit.deleted]
-    insertions = edit.insertions()
-    return _Section(edit.parent, f"# {edit.parent} (only the rules of this collection)",
-                    _lines_with_positions(edit.parent, deletions), _lines_with_positions(edit.parent, insertions))
+    return Section(edit.parent, _lines_with_positions(edit.parent, deletions),
+                   _lines_with_positions(edit.parent, edit.insertions()), remark="only the rules of this collection")
 
 
 def _lines_with_positions(chain: str, rules: Sequence[tuple[int, str]]) -> list[str]:
     return [f"{append_line(chain, rule)}  # position {position}" for position, rule in rules]
-
-
-def _heading(name: str, title: str) -> str:
-    return f"# {name}: {title}" if title else f"# {name}"
 
 
 def _with_declaration(chain: str, rules: Sequence[str]) -> list[str]:

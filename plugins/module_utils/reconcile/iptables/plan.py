@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import SaveFormatError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX, CurrentRules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
@@ -77,8 +78,8 @@ class IptablesPlan:
         return [selector for change in self.changes
                 for selector in self._dataplane.stale_flows(change.state.current.dump.tables, change.state.desired)]
 
-    def diff(self) -> list[dict[str, str]]:
-        """Return the changes as an Ansible diff."""
+    def diff(self) -> list[DiffEntry]:
+        """Return the changes as a diff."""
         return [entry for change in self.changes if change
                 for entry in _diff(change, self._dataplane, self._options.diff_limit)]
 
@@ -182,7 +183,7 @@ def _check_readable(change: PlannedChange, may_replace: bool) -> None:
                                       "because nft has created a rule in it. Remove that rule")
 
 
-def _diff(change: PlannedChange, dataplane: IptablesDataplane, limit: int) -> list[dict[str, str]]:
+def _diff(change: PlannedChange, dataplane: IptablesDataplane, limit: int) -> list[DiffEntry]:
     label = change.state.current.label
     removals = {name: rules for table in change.plan.tables for name, rules in table.removals.items()}
     # A diff above the limit shows only counts.

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
     current_generation,
@@ -74,8 +75,8 @@ class NftablesPlan:
         return [selector for one in self._states
                 for selector in self._dataplane.stale_flows(one.tool.family, one.current, one.desired)]
 
-    def diff(self) -> list[dict[str, str]]:
-        """Return the changes as an Ansible diff."""
+    def diff(self) -> list[DiffEntry]:
+        """Return the changes as a diff."""
         return [entry for tool, plan in self._plans for entry in table_diff(
             plan, tool.label, self._dataplane.owner_of, self._options.diff_limit)]
 

@@ -48,7 +48,7 @@ def plan_page(fleet: Fleet, about: Mapping[str, Any]) -> Page:
     options: dict[str, list[str]] = {}
     for group in fleet.groups:
         for module in group.modules:
-            for text in format_options(module):
+            for text in format_options(module.option_changes):
                 options.setdefault(f"{module.name}: {text}", []).extend(group.hosts)
     return Page("Plan", format_plan_summary(fleet), about, PLAN, fleet.groups, failed, fleet.warnings, {},
                 "What changes for traffic", "Changed rules", "The file plan.md has all of them.", options=options)

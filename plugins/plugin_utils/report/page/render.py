@@ -93,7 +93,7 @@ def _module(module: ModuleResult, limit: int) -> tuple[_Module, int]:
     tables: dict[str, list[ChangedChain]] = {}
     used = omitted = 0
     for entry in module.diff:
-        shown = tables.setdefault(entry.get("after_header", ""), [])
+        shown = tables.setdefault(entry.header, [])
         for chain in changed_chains(entry):
             # A chain without lines needs one for its name.
             length = len(chain.lines) + 1

@@ -1,13 +1,15 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Divides Ansible's diffs into the changes of single chains and sets, for the page."""
+"""Compares the lines of each chain and set in a diff, for the page."""
 
 from __future__ import annotations
 
 import difflib
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Sequence
 from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
 
 
 class ChangedChain(NamedTuple):
@@ -24,25 +26,12 @@ class ChangedChain(NamedTuple):
         return sum(found == sign for found, _rule in self.lines)
 
 
-def changed_chains(entry: Mapping[str, str]) -> Iterator[ChangedChain]:
-    """Yield the chains of one diff entry in its order."""
-    before, after = _sections(entry.get("before", "")), _sections(entry.get("after", ""))
-    for heading in {**before, **after}:
-        name, _space, title = heading.removeprefix("set ").partition(" ")
-        yield ChangedChain(name.removesuffix(":"), title, _diff(before.get(heading, []), after.get(heading, [])))
-
-
-def _sections(text: str) -> dict[str, list[str]]:
-    """Return the lines below each heading. A heading starts with ``# ``."""
-    sections: dict[str, list[str]] = {}
-    lines: list[str] = []
-    for line in text.splitlines():
-        if line.startswith("# "):
-            lines = sections.setdefault(line[2:], [])
-        else:
-            lines.append(line)
-            sections = sections or {"rules": lines}
-    return sections
+def changed_chains(entry: DiffEntry) -> Iterator[ChangedChain]:
+    """Yield the chains of one diff entry in its order, after the note about those that it leaves out."""
+    if entry.note:
+        yield ChangedChain(entry.note, "", ())
+    for section in entry.sections:
+        yield ChangedChain(section.name or "rules", section.description, _diff(section.before, section.after))
 
 
 def _diff(before: Sequence[str], after: Sequence[str]) -> list[tuple[str, str]]:

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
     IPV4,
     Chain,
@@ -28,7 +29,9 @@ def plan(chains: dict[str, list[str]], desired: list[Chain], jumps: tuple[Jump, 
 
 def diff(*arguments: object, **options: dict[str, str]) -> tuple[str, str]:
     """Return both sides of the diff for a plan with one changed table."""
-    entry, = rule_diffs(plan(*arguments), **options)  # type: ignore[arg-type]
+    typed, = rule_diffs(plan(*arguments), **options)  # type: ignore[arg-type]
+    entry = typed.to_json()
+    assert DiffEntry.from_json(entry, typed.index_json()) == typed
     assert entry["before_header"] == entry["after_header"] == "ipv4 nat"
     return entry["before"], entry["after"]
 
@@ -85,4 +88,4 @@ def test_jumps_are_shown_with_their_positions_and_without_foreign_rules() -> Non
 
 def test_headers_contain_the_label() -> None:
     entry, = rule_diffs(plan({}, [Chain("OUR-A")]), label="ipv4 (legacy)")
-    assert entry["before_header"] == entry["after_header"] == "ipv4 (legacy) nat"
+    assert entry.header == "ipv4 (legacy) nat"

@@ -70,13 +70,13 @@ def test_a_node_that_was_not_compared_does_not_pass_by_an_ignored_finding():
 @pytest.mark.parametrize("host", CODES)
 def test_the_cases_of_an_audit_agree_with_its_exit_code(host):
     audit = audit_of({host: CODES[host]})
-    for fail_on in map(audit_fails_on, ALL_LISTS):
+    for fail_on in (audit_fails_on(given, audit) for given in ALL_LISTS):
         assert fails(audit_cases(audit, fail_on, ())) == bool(failure_message(audit, fail_on)), fail_on
 
 
 def test_a_list_for_plans_does_not_make_audits_pass():
-    assert audit_fails_on(["changes"]) == set(DEFAULT)
-    assert audit_fails_on(["changes", "broken"]) == {"broken"}
+    assert audit_fails_on(["changes"], audit_of(CODES)) == set(DEFAULT)
+    assert audit_fails_on(["changes", "broken"], audit_of(CODES)) == {"broken"}
 
 
 def test_a_plan_fails_on_changes_only_if_asked(tmp_path):

@@ -8,9 +8,9 @@ from __future__ import annotations
 from datetime import datetime, timezone
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.action.kube_nat_chains import _with_traffic_in_diff
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import traffic_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import format_audit, read_audit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.diff import with_explained_diff
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_markdown, format_table
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import plan_page
@@ -29,7 +29,7 @@ def outputs(folder, traffic, hosts=("a",)):
     result = build_result(WEB, traffic=traffic)
     record(folder, "a", **result)
     fleet = read_fleet(folder, hosts, {})
-    return {"diff": _with_traffic_in_diff(result)["diff"][0]["prepared"], "table": "\n".join(format_table(fleet)),
+    return {"diff": with_explained_diff(result)["diff"][0]["prepared"], "table": "\n".join(format_table(fleet)),
             "markdown": format_markdown(fleet, {}), "page": render_page(plan_page(fleet, {})),
             "audit": "\n".join(format_audit(read_audit(folder, hosts, {}, datetime.now(timezone.utc)), 200))}
 
@@ -77,3 +77,12 @@ def test_the_end_of_masquerading_is_harmful_in_a_plan():
     assert {box.label: box.state for box in draw_diagram([frontend], PLAN).boxes} == {
         "the outside": "kept", "source masqueraded": "removed", "source kept": "added harmful",
         "not translated": "kept"}
+
+
+def test_changed_options_are_above_the_diff():
+    changes = [{"name": "mode", "before": "nftables", "after": "iptables"}]
+    result = build_result(WEB, traffic=NO_EFFECT, option_changes=changes)
+    options = "# Options that change:\n# mode nftables → iptables\n"
+    assert with_explained_diff(result)["diff"] == [
+        {"prepared": f"{options}# What changes for connections:\n# no change for connections\n"}, *result["diff"]]
+    assert with_explained_diff({**result, "diff": []})["diff"] == [{"prepared": options}]

@@ -10,6 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry, Section
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import plan_page
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.diagram import Diagram, draw_diagram
@@ -49,8 +50,10 @@ def test_percent() -> None:
 # --- rules ---
 
 def test_a_diff_is_divided_into_chains() -> None:
-    entry = {"before": "# A: default/web (tcp)\n-A A -j 1\n-A A -j 2\n# B (only the rules that differ)\n-A B -j 1\n",
-             "after": "# A: default/web (tcp)\n-A A -j 1\n-A A -j 3\n# set C\nadd C 10.0.0.1\n"}
+    entry = DiffEntry("ipv4 nat", [
+        Section("A", ["-A A -j 1", "-A A -j 2"], ["-A A -j 1", "-A A -j 3"], "default/web (tcp)"),
+        Section("B", ["-A B -j 1"], [], remark="only the rules that differ"),
+        Section("C", [], ["add C 10.0.0.1"], kind="set")])
     found = {chain.name: (chain.title, list(chain.lines)) for chain in changed_chains(entry)}
     assert found == {
         "A": ("default/web (tcp)", [(" ", "-A A -j 1"), ("-", "-A A -j 2"), ("+", "-A A -j 3")]),
@@ -60,16 +63,23 @@ def test_a_diff_is_divided_into_chains() -> None:
 
 
 def test_rules_far_from_a_change_are_left_out() -> None:
-    rules = [f"-A A -j {number}\n" for number in range(20)]
-    entry = {"before": "# A\n" + "".join(rules), "after": "# A\n" + "".join(rules[1:19])}
+    rules = [f"-A A -j {number}" for number in range(20)]
+    entry = DiffEntry("ipv4 nat", [Section("A", rules, rules[1:19])])
     [chain] = changed_chains(entry)
     assert [sign for sign, _rule in chain.lines] == ["-", " ", " ", " ", "@", " ", " ", " ", "-"]
 
 
 def test_a_diff_over_the_limit_has_a_summary() -> None:
-    [chain] = changed_chains({"before": "", "after": "# 9 chains added (not shown)\n"})
-    assert f"{chain.name} {chain.title}" == "9 chains added (not shown)"
+    [chain] = changed_chains(DiffEntry("ipv4 nat", note="9 chains added (not shown)"))
+    assert (chain.name, chain.title) == ("9 chains added (not shown)", "")
     assert not chain.lines
+
+
+def test_a_diff_of_an_earlier_release_is_shown_whole():
+    entry = {"before_header": "ipv4 nat", "after_header": "ipv4 nat", "before": "# A\n", "after": "# A\n-A A -j 1\n"}
+    [chain] = changed_chains(DiffEntry.from_json(entry, None))
+    assert chain.lines == [(" ", "# A"), ("+", "-A A -j 1")]
+    assert DiffEntry.from_json(entry, None).to_json() == entry
 
 
 # --- traffic ---
@@ -109,13 +119,13 @@ def test_new_failures_differ_from_new_endpoints(tmp_path: Path) -> None:
 
 
 def test_lines_end_at_boxes_and_boxes_do_not_overlap(tmp_path: Path) -> None:
-    [direct] = WEB[2][:1]
+    [direct] = WEB[1][:1]
     outside = {**direct, "destination": "192.0.2.1:30080", "source": "outside"}
     for side in ("before", "after"):
         # This frontend has one chain more, so the lines of the other one pass its column.
         outside[side] = [{**outcome, "chains": ["KUBE-NODEPORTS", "KUBE-EXT-X", *outcome["chains"][1:]]}
                          for outcome in direct[side]]
-    diagram = draw(tmp_path, (WEB[0], WEB[1], [direct, outside]))
+    diagram = draw(tmp_path, (WEB[0], [direct, outside]))
     columns = sorted({box.x for box in diagram.boxes})
     assert len(columns) == 4
     for box in diagram.boxes:
@@ -134,18 +144,18 @@ def test_one_box_stands_for_many_endpoints_that_do_not_change(tmp_path: Path) ->
 
 
 def test_a_diagram_shows_masquerading_only_if_it_changes(tmp_path: Path) -> None:
-    [change] = WEB[2][:1]
+    [change] = WEB[1][:1]
     masqueraded = [{**outcome, "masqueraded": True} for outcome in change["before"]]
-    diagram = draw(tmp_path, (*WEB[:2], [{**change, "before": masqueraded, "effects": ["unmasqueraded"]}]))
+    diagram = draw(tmp_path, (WEB[0], [{**change, "before": masqueraded, "effects": ["unmasqueraded"]}]))
     assert [box.state for box in diagram.boxes if box.label == "source masqueraded"] == ["removed"]
     assert "source masqueraded" not in [box.label for box in draw(tmp_path, WEB).boxes]
 
 
 def test_paths_in_circles_are_drawn(tmp_path: Path) -> None:
-    [change] = WEB[2][:1]
+    [change] = WEB[1][:1]
     sides = {side: [{"result": "dropped", "percent": 100, "chains": chains}]
              for side, chains in {"before": ["A", "B", "C"], "after": ["B", "A", "A", "C"]}.items()}
-    assert draw(tmp_path, (*WEB[:2], [{**change, **sides}])).boxes
+    assert draw(tmp_path, (WEB[0], [{**change, **sides}])).boxes
 
 
 # --- the page ---

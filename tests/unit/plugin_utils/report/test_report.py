@@ -10,6 +10,19 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry, Section
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
+    IPV4,
+    Chain,
+    DesiredState,
+    DesiredTable,
+    Table,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftSet, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import plan_table
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import table_diff
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError, read_fleet
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import (
     format_markdown,
@@ -18,7 +31,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats impor
     plan_data,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from support.reports import record
+from support.reports import diff_fields, record
 
 
 @pytest.mark.parametrize(("hosts", "text"), [
@@ -38,18 +51,23 @@ def test_host_names_are_shortened_to_ranges(hosts: list[str], text: str) -> None
     assert compact_hosts(hosts) == text
 
 
-SERVICE = {"before_header": "ipv4 nat", "after_header": "ipv4 nat", "before": "# KUBE-SERVICES\n",
-           "after": "# KUBE-SERVICES\n-A KUBE-SERVICES -d 10.96.0.1/32 -j KUBE-SVC-A\n# KUBE-SVC-A: default/web (tcp)\n"
-                    ":KUBE-SVC-A - [0:0]\n-A KUBE-SVC-A -j KUBE-SEP-B\n"}
-POOLS = {"before_header": "ipv4 sets", "after_header": "ipv4 sets",
-         "before": "# set cali40all-ipam-pools (only the members that differ)\n",
-         "after": "# set cali40all-ipam-pools (only the members that differ)\nadd cali40all-ipam-pools 10.1.0.0/16\n"}
+def nat_diff(before: dict[str, list[str]], after: dict[str, list[str]], limit: int = 0) -> DiffEntry:
+    chains = {name: Chain(name, rules, title="default/web (tcp)" if name == "KUBE-SVC-A" else "")
+              for name, rules in after.items()}
+    desired = DesiredState(IPV4, {"nat": DesiredTable(chains, (), lambda name: name in after)})
+    return rule_diffs(plan_family({"nat": Table(before, {})}, desired), limit=limit)[0]
+
+
+WEB = {"KUBE-SERVICES": ["-d 10.96.0.1/32 -j KUBE-SVC-A"], "KUBE-SVC-A": ["-j RETURN"]}
+SERVICE = nat_diff({"KUBE-SERVICES": []}, WEB)
+POOLS = DiffEntry("ipv4 sets", [Section("cali40all-ipam-pools", [], ["add cali40all-ipam-pools 10.1.0.0/16"])],
+                  ["cali40all-ipam-pools"])
 COUNTS = {"chains": {"added": 1, "changed": 1, "removed": 0}, "rules": {"added": 2, "changed": 0, "removed": 0},
           "flows": {"added": 0, "changed": 0, "removed": 3}}
 
 
-def changed(*diff: dict[str, str], sha: str = "a1") -> dict[str, Any]:
-    return {"changed": True, "plan": COUNTS, "plan_sha256": sha, "diff": list(diff)}
+def changed(*diff: DiffEntry, sha: str = "a1") -> dict[str, Any]:
+    return {"changed": True, "plan": COUNTS, "plan_sha256": sha, **diff_fields(*diff)}
 
 
 def test_hosts_with_equal_changes_share_a_line(tmp_path: Path) -> None:
@@ -71,7 +89,7 @@ def test_hosts_with_equal_changes_share_a_line(tmp_path: Path) -> None:
     assert format_summary(fleet) == "203 nodes: 201 to change, 1 unchanged, 1 failed"
 
 
-def changed_names(folder: Path, *diff: dict[str, str]) -> dict[str, list[str]]:
+def changed_names(folder: Path, *diff: DiffEntry) -> dict[str, list[str]]:
     """Return the names that the report has for a host with this diff."""
     record(folder, "a", **changed(*diff))
     names: dict[str, list[str]] = plan_data(read_fleet(folder, ["a"], {}))["groups"][0]["modules"]["kube_nat_chains"][
@@ -85,26 +103,28 @@ def test_the_plan_names_changed_chains_and_sets(tmp_path: Path) -> None:
 
 
 def test_the_plan_names_chains_and_maps_of_nftables(tmp_path: Path) -> None:
-    chain = "chain service-CLLS5CZR-default/web/tcp/p80"
-    diff = {"before_header": "ipv4 kube-proxy", "after_header": "ipv4 kube-proxy", "before": "# default/web:p80\n",
-            "after": f"# default/web:p80\nmap service-ips: 10.96.0.10 . tcp . 80 : drop\n{chain}: drop\n"}
+    table = NftTable({"service-ips": NftSet("map", ("type ipv4_addr : verdict",), {"10.96.0.10": ": drop"})},
+                     {"service-CLLS5CZR-default/web/tcp/p80": NftChain((), ("drop",))})
+    [diff] = table_diff(plan_table(NftTable({}, {}), table, lambda _chain: False), "ipv4 kube-proxy",
+                        lambda _text: "default/web:p80")
     assert changed_names(tmp_path, diff) == {
         "ipv4 kube-proxy": ["service-ips", "service-CLLS5CZR-default/web/tcp/p80"]}
 
 
 def test_the_plan_has_the_summary_of_a_diff_over_the_limit(tmp_path: Path) -> None:
-    text = "9000 chains come, 1 change, 0 go: 40000 lines are more than shown"
-    assert changed_names(tmp_path, {**SERVICE, "before": "", "after": f"# {text}\n"}) == {"ipv4 nat": [text]}
+    text = "2 chains added, 0 changed, 0 removed (not shown: 4 lines are more than diff_limit, 1)"
+    assert changed_names(tmp_path, nat_diff({}, WEB, limit=1)) == {"ipv4 nat": [text]}
 
 
 def test_the_plan_names_a_chain_whose_rules_only_change_their_order(tmp_path: Path) -> None:
-    swapped = {**SERVICE, "before": "# C\n-A C -j A\n-A C -j B\n", "after": "# C\n-A C -j B\n-A C -j A\n"}
-    assert changed_names(tmp_path, swapped) == {"ipv4 nat": ["C"]}
+    before, swapped = {"C": ["-j DROP", "-j RETURN"]}, {"C": ["-j RETURN", "-j DROP"]}
+    assert changed_names(tmp_path, nat_diff(before, swapped)) == {"ipv4 nat": ["C"]}
+    assert changed_names(tmp_path, nat_diff(before, {**swapped, "D": []})) == {"ipv4 nat": ["D", "C"]}
 
 
 def test_hosts_with_equal_counts_but_other_rules_are_separate_groups(tmp_path: Path) -> None:
     record(tmp_path, "a", **changed(SERVICE))
-    record(tmp_path, "b", **changed({**SERVICE, "after": "-A KUBE-SERVICES -j OTHER\n"}))
+    record(tmp_path, "b", **changed(nat_diff({}, {"KUBE-SERVICES": ["-j RETURN"]})))
     assert len(read_fleet(tmp_path, ["a", "b"], {}).groups) == 2
 
 
@@ -151,11 +171,11 @@ def test_the_markdown_report_has_one_diff_for_each_group(tmp_path: Path) -> None
     assert "- source: cluster.yml\n" in text
     assert "| n[1-2] | kube_nat_chains | chains +1 ~1, rules +2, flows -3 |\n" in text
     assert text.count("```diff") == 1
-    assert "\n+-A KUBE-SVC-A -j KUBE-SEP-B\n" in text
+    assert "\n+-A KUBE-SVC-A -j RETURN\n" in text
 
 
 def test_a_diff_cannot_close_its_code_block(tmp_path: Path) -> None:
-    record(tmp_path, "a", **changed({**SERVICE, "after": "```\n# heading\n"}))
+    record(tmp_path, "a", **changed(DiffEntry("ipv4 nat", [Section("", [], ["```", "# heading"])])))
     assert "````diff" in format_markdown(read_fleet(tmp_path, ["a"], {}), {})
 
 
