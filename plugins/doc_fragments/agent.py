@@ -7,7 +7,7 @@ from __future__ import annotations
 
 
 class ModuleDocFragment:
-    """Options of ``agent_arguments()`` in ``module_utils/commands/node_agent.py``."""
+    """Options of ``AgentOptions`` in ``module_utils/commands/node_agent.py``."""
 
     DOCUMENTATION = r"""
 options:

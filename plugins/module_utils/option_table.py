@@ -67,6 +67,12 @@ class OptionTable:
         unset = frozenset(name for name, entry in table.items() if entry.is_detected and params[name] in (None, AUTO))
         return cls(check_mode, unset, **{name: params[name] for name in table if name not in unset})
 
+    @classmethod
+    def from_some(cls: type[_Table], params: Mapping[str, Any], check_mode: bool = False) -> _Table:
+        """Like :meth:`from_params`, but a missing parameter gets its default."""
+        defaults = {name: entry.spec.get("default") for name, entry in cls.table().items()}
+        return cls.from_params({**defaults, **params}, check_mode)
+
     def to_params(self) -> dict[str, Any]:
         """Return the parameters from which :meth:`from_params` makes these options."""
         return {name: None if name in self.unset else getattr(self, name) for name in self.table()}

@@ -223,28 +223,18 @@ status:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.commit_guard import STATES, run
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_agent import agent_arguments
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.commit_guard import GuardOptions, run
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import exit_with
 
 
 def main() -> None:
     """Run the module."""
     module = AnsibleModule(
-        argument_spec={
-            **agent_arguments(),
-            "state": {"type": "str", "choices": list(STATES), "required": True},
-            "run_id": {"type": "str"},
-            "undo_confirmed": {"type": "bool", "default": False},
-            "timeout": {"type": "int", "default": 120},
-            "lock_timeout": {"type": "int", "default": 10},
-            "diff_limit": {"type": "int", "default": 5000},
-            "controller": {"type": "str", "default": ""},
-        },
+        argument_spec=GuardOptions.argument_spec(),
         required_if=[("state", "armed", ("run_id", "agent", "agent_sha256")), ("state", "confirmed", ("run_id",))],
         supports_check_mode=True,
     )
-    exit_with(module, lambda: run(module.params, module.check_mode, module.warn))
+    exit_with(module, lambda: run(GuardOptions.from_params(module.params, module.check_mode), module.warn))
 
 
 if __name__ == "__main__":

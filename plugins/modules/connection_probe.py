@@ -74,20 +74,17 @@ detail:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.connection_probe import probe_connection
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.connection_probe import (
+    ProbeOptions,
+    probe_connection,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import exit_with
 
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(argument_spec={
-        "destination": {"type": "str", "required": True},
-        "port": {"type": "int", "required": True},
-        "protocol": {"type": "str", "choices": ["tcp", "udp"], "default": "tcp"},
-        "source": {"type": "str"},
-        "timeout": {"type": "int", "default": 3},
-    }, supports_check_mode=True)
-    exit_with(module, lambda: probe_connection(module.params))
+    module = AnsibleModule(argument_spec=ProbeOptions.argument_spec(), supports_check_mode=True)
+    exit_with(module, lambda: probe_connection(ProbeOptions.from_params(module.params)))
 
 
 if __name__ == "__main__":

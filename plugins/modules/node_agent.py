@@ -77,21 +77,18 @@ path:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_agent import agent_arguments, run
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_agent import NodeAgentOptions, run
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import exit_with
 
 
 def main() -> None:
     """Run the module."""
     module = AnsibleModule(
-        argument_spec={
-            **agent_arguments(),
-            "state": {"type": "str", "choices": ["present", "absent"], "default": "present"},
-        },
+        argument_spec=NodeAgentOptions.argument_spec(),
         required_if=[("state", "present", ("agent", "agent_sha256"))],
         supports_check_mode=True,
     )
-    exit_with(module, lambda: run(module.params, module.check_mode, module.warn))
+    exit_with(module, lambda: run(NodeAgentOptions.from_params(module.params, module.check_mode), module.warn))
 
 
 if __name__ == "__main__":

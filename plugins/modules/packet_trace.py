@@ -157,13 +157,13 @@ notes:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_arguments, trace_packet
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import TraceOptions, trace_packet
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import exit_with
 
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(argument_spec=trace_arguments(), supports_check_mode=True)
+    module = AnsibleModule(argument_spec=TraceOptions.argument_spec(), supports_check_mode=True)
     exit_with(module, lambda: trace_packet(module.params))
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
@@ -20,12 +20,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.steps import describe_steps, diff_steps
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import check_agent
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_agent import SentAgent, install
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_agent import AgentOptions, install
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_to_completion
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import option
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import check_numbers
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 Result = dict[str, Any]
@@ -36,48 +36,42 @@ _MIN_TIMEOUT, _MAX_TIMEOUT = 5, 86400
 
 
 @dataclass(frozen=True)
-class GuardOptions:
+class GuardOptions(AgentOptions):
     """The options of the module."""
 
-    check_mode: bool
-    state_dir: StateDir
-    #: Empty if the option is not set.
-    run_id: str
-    undo_confirmed: bool
-    timeout: int
-    lock_timeout: int
-    diff_limit: int
-    controller: str
-    agent: SentAgent
+    state: str = option("str", choices=["armed", "confirmed", "rolled_back", "gathered"], required=True)
+    run_id: str | None = option("str")
+    undo_confirmed: bool = option("bool", False)
+    timeout: int = option("int", 120)
+    lock_timeout: int = option("int", 10)
+    diff_limit: int = option("int", 5000)
+    controller: str = option("str", "")
 
-    @classmethod
-    def from_params(cls, params: Mapping[str, Any], check_mode: bool) -> GuardOptions:
-        """Validate the module's parameters. Raises ``ValueError`` and ``NetfilterError``."""
-        if params["run_id"] is not None:
-            guard.check_run_id(params["run_id"])
-        if not _MIN_TIMEOUT <= params["timeout"] <= _MAX_TIMEOUT:
-            raise StateError(f"timeout: {params['timeout']} seconds is out of range. Use {_MIN_TIMEOUT} to "
-                             f"{_MAX_TIMEOUT} seconds.")
-        check_numbers(params["lock_timeout"], params["diff_limit"])
-        return cls(check_mode, StateDir(params["state_dir"]), params["run_id"] or "", params["undo_confirmed"],
-                   params["timeout"], params["lock_timeout"], params["diff_limit"], params["controller"],
-                   SentAgent.from_params(params))
+    @property
+    def run(self) -> str:
+        """The id of the run; empty if the option is not set."""
+        return self.run_id or ""
 
 
-def run(params: Mapping[str, Any], check_mode: bool, warn: Warn) -> Result:
+def run(options: GuardOptions, warn: Warn) -> Result:
     """Run the module and return its result. Raises ``ValueError`` and ``NetfilterError``."""
-    options = GuardOptions.from_params(params, check_mode)
-    options.state_dir.check_versions()
-    return STATES[params["state"]](options, warn)
+    if options.run_id is not None:
+        guard.check_run_id(options.run_id)
+    if not _MIN_TIMEOUT <= options.timeout <= _MAX_TIMEOUT:
+        raise StateError(f"timeout: {options.timeout} seconds is out of range. Use {_MIN_TIMEOUT} to {_MAX_TIMEOUT} "
+                         "seconds.")
+    check_numbers(options.lock_timeout, options.diff_limit)
+    options.directory.check_versions()
+    return _STATES[options.state](options, warn)
 
 
 def _arm(options: GuardOptions, warn: Warn) -> Result:
     """Arm the guard of a run."""
-    state_dir = options.state_dir
+    state_dir = options.directory
     with _lock(options, create=True):
         current = guard.read_armed(state_dir)
         if current is not None and not current.expired:
-            if current.run_id == options.run_id:
+            if current.run_id == options.run:
                 return {"changed": False, "guard": current.as_result(state_dir)}
             raise ReconcileError(guard.guarded_by(state_dir, current),
                                  {"changed": False, "guard": current.as_result(state_dir)})
@@ -86,15 +80,15 @@ def _arm(options: GuardOptions, warn: Warn) -> Result:
                  "back now.")
         if options.check_mode:
             return {"changed": True}
-        agent = install(state_dir, options.agent)
+        agent = install(state_dir, options.agent, options.agent_sha256)
         rollback.finish(state_dir, warn, "the guard had expired, but its timer did not roll back")
-        new = rollback.arm(state_dir, options.run_id, options.timeout, agent, options.controller, options.lock_timeout)
+        new = rollback.arm(state_dir, options.run, options.timeout, agent, options.controller, options.lock_timeout)
         return {"changed": True, "guard": new.as_result(state_dir)}
 
 
 def _confirm(options: GuardOptions, _warn: Warn) -> Result:
     """Confirm a run: keep its changes."""
-    state_dir, run_id = options.state_dir, options.run_id
+    state_dir, run_id = options.directory, options.run
     with _lock(options):
         if not options.check_mode:
             finish_confirmation(state_dir)
@@ -110,13 +104,13 @@ def _confirm(options: GuardOptions, _warn: Warn) -> Result:
 
 def _roll_back(options: GuardOptions, _warn: Warn) -> Result:
     """Undo the run that is armed, or the last confirmed one."""
-    state_dir = options.state_dir
+    state_dir = options.directory
     with _lock(options):
         if not options.check_mode:
             finish_confirmation(state_dir)
         current = guard.read_armed(state_dir)
-        is_armed = current is not None and current.run_id == options.run_id
-        if options.run_id and not is_armed and not (options.undo_confirmed and _is_last_change(options, current)):
+        is_armed = current is not None and current.run_id == options.run
+        if options.run and not is_armed and not (options.undo_confirmed and _is_last_change(options, current)):
             return _not_rolled_back(options, current)
         if current is not None:
             steps = rollback.plan_rollback(state_dir, options.lock_timeout)
@@ -142,52 +136,52 @@ def _roll_back(options: GuardOptions, _warn: Warn) -> Result:
 
 def _gather(options: GuardOptions, _warn: Warn) -> Result:
     """Return the status of the node."""
-    return {"changed": False, "status": guard.status(options.state_dir), "runs": history.as_result(options.state_dir),
+    return {"changed": False, "status": guard.status(options.directory), "runs": history.as_result(options.directory),
             "clock": time.time()}
 
 
-STATES: dict[str, Callable[[GuardOptions, Warn], Result]] = {
+_STATES: dict[str, Callable[[GuardOptions, Warn], Result]] = {
     "armed": _arm, "confirmed": _confirm, "rolled_back": _roll_back, "gathered": _gather}
 
 
 def _lock(options: GuardOptions, create: bool = False) -> contextlib.AbstractContextManager[None]:
     """Lock the state directory if it exists or ``create`` is set. Check mode needs no lock."""
-    if options.check_mode or not (create or options.state_dir.exists()):
+    if options.check_mode or not (create or options.directory.exists()):
         return contextlib.nullcontext()
-    return locked(options.state_dir, "module commit_guard")
+    return locked(options.directory, "module commit_guard")
 
 
 def _why_not_armed(options: GuardOptions, current: ArmedGuard | None) -> str:
     if current:
-        return guard.guarded_by(options.state_dir, current)
-    return guard.why_not_armed(options.state_dir, options.run_id)
+        return guard.guarded_by(options.directory, current)
+    return guard.why_not_armed(options.directory, options.run)
 
 
 def _is_last_change(options: GuardOptions, current: ArmedGuard | None) -> bool:
     """Return True if the run is the last confirmed one. Raises ``StateError`` if a later run is in the way."""
-    runs = history.read(options.state_dir)
+    runs = history.read(options.directory)
     change = history.last_change(runs)
-    if change is None or not any(run.run_id == options.run_id and run.outcome == guard.CONFIRMATION for run in runs):
+    if change is None or not any(run.run_id == options.run and run.outcome == guard.CONFIRMATION for run in runs):
         return False
-    if change.run_id != options.run_id:
-        raise StateError(f"run_id: run {options.run_id} cannot be undone, because run {change.run_id} has changed the "
+    if change.run_id != options.run:
+        raise StateError(f"run_id: run {options.run} cannot be undone, because run {change.run_id} has changed the "
                          "node since.")
     if current is not None:
-        raise StateError(guard.guarded_by(options.state_dir, current))
+        raise StateError(guard.guarded_by(options.directory, current))
     return change.outcome == guard.CONFIRMATION
 
 
 def _undo(options: GuardOptions, current: ArmedGuard | None, log: Callable[[str], None]) -> bool:
     if current is not None:
-        rollback.roll_back(options.state_dir, current, "requested by the user", log, options.lock_timeout)
+        rollback.roll_back(options.directory, current, "requested by the user", log, options.lock_timeout)
     else:
-        rollback.roll_back_previous(options.state_dir, log, options.lock_timeout)
+        rollback.roll_back_previous(options.directory, log, options.lock_timeout)
     return True
 
 
 def _not_rolled_back(options: GuardOptions, current: ArmedGuard | None) -> Result:
     """Return the result for a run without a guard: it never wrote, or it was rolled back. Fail if it was confirmed."""
-    outcome, at, _reason = guard.last_outcome(options.state_dir, options.run_id)
+    outcome, at, _reason = guard.last_outcome(options.directory, options.run)
     if outcome == guard.CONFIRMATION and not options.undo_confirmed:
-        raise StateError(f"run {options.run_id} was confirmed at {at}. Set undo_confirmed: true to undo it.")
+        raise StateError(f"run {options.run} was confirmed at {at}. Set undo_confirmed: true to undo it.")
     return {"changed": False, "restored": [], "diff": [], "messages": [_why_not_armed(options, current)]}

@@ -53,8 +53,7 @@ def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any
 
     Raises ``NetfilterError`` and ``ValueError``.
     """
-    defaults = {name: spec.get("default") for name, spec in ProxyParams.argument_spec().items()}
-    params = ProxyParams.from_params({**defaults, **with_one_file(given)}, check_mode=True)
+    params = ProxyParams.from_some(with_one_file(given), check_mode=True)
     context = RunContext(params, KUBE_NAT_CHAINS.tables)
     context.read_ahead()
     # The report describes the node as it is, whoever has chosen its options.

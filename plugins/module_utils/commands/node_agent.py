@@ -9,8 +9,10 @@ import contextlib
 import hashlib
 import os
 import shutil
-from collections.abc import Callable, Mapping
-from typing import Any, NamedTuple
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import finish_confirmation
@@ -20,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import agent_path
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
     AGENT,
     APPLIED,
@@ -40,41 +43,38 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import
 _KEPT_AGENTS = 2
 
 
-class SentAgent(NamedTuple):
-    """The node agent as the controller has sent it."""
+@dataclass(frozen=True)
+class AgentOptions(OptionTable):
+    """The options of modules that install the node agent. The doc fragment ``agent`` describes them."""
 
-    path: str
-    sha256: str
+    state_dir: str = option("path", DEFAULT_PATH)
+    #: The agent that the action plugin has sent, and its hash. The states that install it require both.
+    agent: str = option("path")
+    agent_sha256: str = option("str")
 
-    @classmethod
-    def from_params(cls, params: Mapping[str, Any]) -> SentAgent:
-        """Take the agent from a module's parameters, which its action plugin has set."""
-        return cls(params["agent"], params["agent_sha256"])
-
-
-def agent_arguments() -> dict[str, dict[str, Any]]:
-    """Return the argument spec of modules that install the node agent. The doc fragment ``agent`` describes it."""
-    return {
-        "state_dir": {"type": "path", "default": DEFAULT_PATH},
-        "agent": {"type": "path"},
-        "agent_sha256": {"type": "str"},
-    }
+    @cached_property
+    def directory(self) -> StateDir:
+        """The state directory. Raises ``StateError``."""
+        return StateDir(self.state_dir)
 
 
-def run(params: Mapping[str, Any], check_mode: bool, warn: Callable[[str], None]) -> dict[str, Any]:
+@dataclass(frozen=True)
+class NodeAgentOptions(AgentOptions):
+    """The options of the module ``node_agent``."""
+
+    state: str = option("str", "present", choices=["present", "absent"])
+
+
+def run(options: NodeAgentOptions, warn: Callable[[str], None]) -> dict[str, Any]:
     """Run the module ``node_agent`` and return its result. Raises ``NetfilterError``."""
-    state_dir = StateDir(params["state_dir"])
+    state_dir = options.directory
     state_dir.check_versions()
-    if params["state"] == "absent":
-        return _absent(state_dir, check_mode, warn)
-    return _present(state_dir, SentAgent.from_params(params), check_mode)
-
-
-def _present(state_dir: StateDir, sent: SentAgent, check_mode: bool) -> dict[str, Any]:
-    changed = not _is_installed(state_dir, sent)
-    if changed and not check_mode:
+    if options.state == "absent":
+        return _absent(state_dir, options.check_mode, warn)
+    changed = not _is_installed(state_dir, options.agent_sha256)
+    if changed and not options.check_mode:
         with locked(state_dir, "module node_agent"):
-            install(state_dir, sent)
+            install(state_dir, options.agent, options.agent_sha256)
     return {"changed": changed, "path": agent_path(state_dir)}
 
 
@@ -101,27 +101,27 @@ def _check_no_guard(state_dir: StateDir) -> None:
     guard.check_no_rollback(state_dir)
 
 
-def _is_installed(state_dir: StateDir, sent: SentAgent) -> bool:
+def _is_installed(state_dir: StateDir, sha256: str) -> bool:
     """Return True if the installed agent is the one that was sent."""
     try:
         with open(agent_path(state_dir), "rb") as file:
-            return hashlib.sha256(file.read()).hexdigest() == sent.sha256
+            return hashlib.sha256(file.read()).hexdigest() == sha256
     except OSError:
         return False
 
 
-def install(state_dir: StateDir, sent: SentAgent) -> str:
-    """Install the agent, unless it is installed. Return the path of this version. Needs the lock."""
-    path = state_dir.file(AGENT, sent.sha256 + ".pyz")
-    if _is_installed(state_dir, sent):
+def install(state_dir: StateDir, sent: str, sha256: str) -> str:
+    """Install the file ``sent``, unless it is installed. Return the path of this version. Needs the lock."""
+    path = state_dir.file(AGENT, sha256 + ".pyz")
+    if _is_installed(state_dir, sha256):
         return path
     try:
-        with open(sent.path, "rb") as file:
+        with open(sent, "rb") as file:
             data = file.read()
     except OSError as error:
-        raise StateError(f"the node agent {sent.path} cannot be read: {error.strerror}") from None
-    if hashlib.sha256(data).hexdigest() != sent.sha256:
-        raise StateError(f"the node agent {sent.path} was damaged in transfer: its SHA-256 is not {sent.sha256}")
+        raise StateError(f"the node agent {sent} cannot be read: {error.strerror}") from None
+    if hashlib.sha256(data).hexdigest() != sha256:
+        raise StateError(f"the node agent {sent} was damaged in transfer: its SHA-256 is not {sha256}")
     state_dir.create(AGENT)
     write_atomically(path, data, 0o700)
     temporary = state_dir.file(AGENT, ".new-link")

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import missing_parts, read_all_rules
@@ -22,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
     arrival_interface,
     connect,
@@ -44,6 +46,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     ANY,
     LOOPBACK_INTERFACE,
+    Ranges,
     complement,
     interface_names,
     only,
@@ -61,48 +64,52 @@ _MOST_ENDS = 4000
 _OTHER_HOSTS = complement(LOOPBACK_INTERFACE)
 
 
-def trace_arguments() -> dict[str, dict[str, Any]]:
-    """Return the argument spec of the module ``packet_trace``."""
-    return {
-        "destination": {"type": "str", "required": True},
-        "source": {"type": "str"},
-        "protocol": {"type": "str", "default": "tcp"},
-        "destination_port": {"type": "int"},
-        "source_port": {"type": "int"},
-        "in_interface": {"type": "str"},
-        "out_interface": {"type": "str"},
-        "connection_state": {"type": "str", "choices": [name.lower() for name in STATES], "default": "new"},
-        "rendered": {"type": "dict"},
-        "saves": {"type": "path"},
-        "node_addresses": {"type": "list", "elements": "str"},
-    }
+@dataclass(frozen=True)
+class TraceOptions(OptionTable):
+    """The options of the module ``packet_trace``."""
+
+    destination: str = option("str", required=True)
+    source: str | None = option("str")
+    protocol: str = option("str", "tcp")
+    destination_port: int | None = option("int")
+    source_port: int | None = option("int")
+    in_interface: str | None = option("str")
+    out_interface: str | None = option("str")
+    connection_state: str = option("str", "new", choices=[name.lower() for name in STATES])
+    rendered: Mapping[str, Mapping[str, str]] | None = option("dict")
+    saves: str | None = option("path")
+    node_addresses: Sequence[str] | None = option("list", elements="str")
 
 
 def trace_packet(params: Mapping[str, Any]) -> dict[str, Any]:
     """Return the module's result. Raises ``NetfilterError`` and ``ValueError``."""
-    return trace_state(SavedState(params["saves"]) if params.get("saves") else KernelState(), params)
+    options = TraceOptions.from_some(params)
+    return _trace(SavedState(options.saves) if options.saves else KernelState(), options)
 
 
 def trace_state(node: NodeState, params: Mapping[str, Any]) -> dict[str, Any]:
     """Return the module's result for any node state. Missing parameters get their defaults."""
-    params = {name: params.get(name, spec.get("default")) for name, spec in trace_arguments().items()}
-    for address in params["node_addresses"] or ():
+    return _trace(node, TraceOptions.from_some(params))
+
+
+def _trace(node: NodeState, options: TraceOptions) -> dict[str, Any]:
+    for address in options.node_addresses or ():
         if family_of(address) is None:
             raise NetfilterError(f"node_addresses: {short_repr(address)} is not an address")
-    family = family_of(params["destination"].partition("/")[0])
+    family = family_of(options.destination.partition("/")[0])
     if family is None:
-        raise NetfilterError(f"destination: {short_repr(params['destination'])} is not an address")
-    rules, notes = read_all_rules(node, family, params["node_addresses"] or ())
-    rules = _with_rendered_state(rules, dict((params["rendered"] or {}).get(family, {})))
+        raise NetfilterError(f"destination: {short_repr(options.destination)} is not an address")
+    rules, notes = read_all_rules(node, family, options.node_addresses or ())
+    rules = _with_rendered_state(rules, dict((options.rendered or {}).get(family, {})))
     notes += missing_parts(node, rules)
-    packets = _packets(params, family)
-    if params["source"] == _THIS_NODE:
+    packets = _packets(options, family)
+    if options.source == _THIS_NODE:
         packets = packets._replace(source=sender(rules, packets.destination))
     from_node = not subtract(packets.source, rules.local)
     if not from_node:
         source = subtract(packets.source, rules.received) or packets.source
         packets = packets._replace(source=source, in_interface=(
-            packets.in_interface if params["in_interface"] else arrival_interface(rules, source)))
+            packets.in_interface if options.in_interface else arrival_interface(rules, source)))
         if packets.in_interface == ANY:
             packets = packets._replace(in_interface=_OTHER_HOSTS)
     if packets.out_interface == ANY and not rules.routing:
@@ -146,28 +153,26 @@ def _in_existing_flow(rules: RuleSet, packets: Packets) -> Branch:
     return Branch(packets)
 
 
-def _packets(params: Mapping[str, Any], family: str) -> Packets:
-    def addresses(name: str) -> Any:
-        text = params[name]
-        if text in (None, _THIS_NODE):
+def _packets(options: TraceOptions, family: str) -> Packets:
+    def addresses(name: str, text: str | None) -> Ranges:
+        if text is None or text == _THIS_NODE:
             return 0, 1 << BITS[family]
         if family_of(text.partition("/")[0]) != family:
             raise NetfilterError(f"{name}: {short_repr(text)} is not an {family} address or network")
         return network_ranges(text)
 
-    def port(name: str) -> Any:
-        value = params[name]
+    def port(name: str, value: int | None) -> Ranges:
         if value is not None and not 0 < value < 65536:
             raise NetfilterError(f"{name}: {value} is not a port")
         return ANY if value is None else single(value)
 
     return Packets(
-        source=addresses("source"), destination=addresses("destination"),
-        protocol=single(protocol_number(params["protocol"])), source_port=port("source_port"),
-        destination_port=port("destination_port"),
-        in_interface=interface_names(params["in_interface"]) if params["in_interface"] else ANY,
-        out_interface=interface_names(params["out_interface"]) if params["out_interface"] else ANY,
-        state=single(STATES[params["connection_state"].upper()]))
+        source=addresses("source", options.source), destination=addresses("destination", options.destination),
+        protocol=single(protocol_number(options.protocol)), source_port=port("source_port", options.source_port),
+        destination_port=port("destination_port", options.destination_port),
+        in_interface=interface_names(options.in_interface) if options.in_interface else ANY,
+        out_interface=interface_names(options.out_interface) if options.out_interface else ANY,
+        state=single(STATES[options.connection_state.upper()]))
 
 
 def _with_rendered_state(rules: RuleSet, rendered: dict[str, str]) -> RuleSet:
