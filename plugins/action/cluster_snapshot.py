@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
     missing_kinds,
     with_markers,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import Listing
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import enables_floating_ips
@@ -31,7 +32,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import shor
 from ansible_collections.metal.nodenet.plugins.modules.cluster_snapshot import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.recorder import start_recorder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Listing, read_api
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import no_garbage_collection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.overlaps import find_overlaps, read_ranges
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import (

@@ -10,15 +10,15 @@ import re
 from pathlib import Path
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_packet
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import WATCH, LogEntry, key_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.window import Window
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import KINDS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import KubeContext
 from conformance.cases import Case, ipvs_recordings
-from support.api_server import TOKEN, api_server
 from support.audits import alarms, audit_request, audit_saved
+from support.cluster_api import TOKEN, api_server
 from support.playbooks import run_playbook
 from support.saved_forms import pack_files
 
@@ -143,7 +143,7 @@ def test_the_playbooks_with_an_inventory_of_kubespray(tmp_path):
         "hosts": {"bastion": {}}, "vars": {"node_labels": {"rack": "a"}, "node_taints": [], "node_pod_cidr": ""},
         "children": {"kube_node": {"hosts": {"worker": {"kube_override_hostname": "node1"}}},
                      "etcd": {"hosts": {"worker": {}, "etcd1": {}}}}}}))
-    lists = {KINDS[kind].paths[0]: ("discovery.k8s.io/v1" if "Slice" in kind else "v1", kind,
+    lists = {RESOURCES[kind].paths[0]: ("discovery.k8s.io/v1" if "Slice" in kind else "v1", kind,
                                     [one for one in saved.items if one["kind"] == kind])
              for kind in ("Node", "Service", "EndpointSlice", "ConfigMap")}
     with api_server(lists) as server:

@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import yaml
 from fuzz import clusters
-from support.api_server import TOKEN, api_server
+from support.cluster_api import TOKEN, api_server
 from support.node import Node, node
 from support.playbooks import PlaybookRun, run_plays
 

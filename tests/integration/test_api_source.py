@@ -15,11 +15,12 @@ from typing import Any
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import KINDS, read_api
-from support.api_server import TOKEN, ApiServer, api_server, tls
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
 from support.builders import endpoint_slice, service
 from support.certificates import Authority
+from support.cluster_api import TOKEN, ClusterApi, api_server, tls
 from support.playbooks import changed, failure, run_plays
 
 KINDS_OPTION = yaml.safe_load(cluster_snapshot.DOCUMENTATION)["options"]["api"]["suboptions"]["kinds"]
@@ -49,12 +50,12 @@ def lists() -> dict[str, tuple[str, str, list[dict[str, Any]]]]:
 
 
 @pytest.fixture
-def server() -> Iterator[ApiServer]:
+def server() -> Iterator[ClusterApi]:
     with api_server(lists()) as one:
         yield one
 
 
-def options(server: ApiServer, **changes: Any) -> dict[str, Any]:
+def options(server: ClusterApi, **changes: Any) -> dict[str, Any]:
     return {"host": server.host, "api_key": TOKEN, "kinds": KINDS_OPTION["default"], "page_size": 3, "timeout": 5,
             "warnings": [], **changes}
 
@@ -63,12 +64,12 @@ def names(items: list[Any], kind: str) -> list[str]:
     return [item["metadata"]["name"] for item in items if item["kind"] == kind]
 
 
-def test_all_pages_are_read_and_optional_kinds_can_be_missing(server: ApiServer) -> None:
+def test_all_pages_are_read_and_optional_kinds_can_be_missing(server: ClusterApi) -> None:
     address, items = read_api(**options(server))
     assert address == server.host
     assert names(items, "Service") == [f"web-{number}" for number in range(7)]
-    assert [request for request in server.requests if request[0] == SERVICES] == [
-        (SERVICES, "3", ""), (SERVICES, "3", "3"), (SERVICES, "3", "6")]
+    assert [query for path, query in server.requests if path == SERVICES] == [
+        {"limit": "3"}, {"limit": "3", "continue": "3"}, {"limit": "3", "continue": "6"}]
     assert {item["kind"]: item["apiVersion"] for item in items} == {
         "Service": "v1", "EndpointSlice": "discovery.k8s.io/v1", "Node": "v1", "ConfigMap": "v1"}
     assert names(items, "ConfigMap") == ["kube-proxy"]
@@ -76,18 +77,18 @@ def test_all_pages_are_read_and_optional_kinds_can_be_missing(server: ApiServer)
 
 
 @pytest.mark.parametrize(("place", "version"), [(CRD, "crd.projectcalico.org/v1"), (V3, "projectcalico.org/v3")])
-def test_pools_are_read_from_both_apis(server: ApiServer, place: str, version: str) -> None:
-    server.lists[place + "/ippools"] = (version, "IPPool", [bare("IPPool", "pods", spec={"cidr": "10.244.0.0/16"})])
+def test_pools_are_read_from_both_apis(server: ClusterApi, place: str, version: str) -> None:
+    server.set_list(place + "/ippools", version, "IPPool", [bare("IPPool", "pods", spec={"cidr": "10.244.0.0/16"})])
     _address, items = read_api(**options(server))
     assert [item["apiVersion"] for item in items if item["kind"] == "IPPool"] == [version]
 
 
-def test_pods_are_read_on_request(server: ApiServer) -> None:
+def test_pods_are_read_on_request(server: ClusterApi) -> None:
     assert names(read_api(**options(server, kinds=["Service", "Pod"]))[1], "Pod") == ["a"]
-    assert [path for path, _limit, _token in server.requests if path == "/api/v1/pods"]
+    assert [path for path, _query in server.requests if path == "/api/v1/pods"]
 
 
-def test_an_expired_list_is_read_again(server: ApiServer) -> None:
+def test_an_expired_list_is_read_again(server: ClusterApi) -> None:
     server.faults[SERVICES] = [None, 410, None, None, 410]
     _address, items = read_api(**options(server))
     assert names(items, "Service") == [f"web-{number}" for number in range(7)]
@@ -111,7 +112,7 @@ def test_an_expired_list_is_read_again(server: ApiServer) -> None:
     pytest.param(SERVICES, ["half"], "the response is not valid JSON", id="half of a response"),
     pytest.param(CRD + "/ippools", [503], "503 fault 503", id="503 for an optional kind"),
 ])
-def test_every_error_ends_the_read(server: ApiServer, path: str, faults: list[Any], message: str) -> None:
+def test_every_error_ends_the_read(server: ClusterApi, path: str, faults: list[Any], message: str) -> None:
     server.faults[path] = faults
     with pytest.raises(ClusterFileError, match=message) as error:
         read_api(**options(server))
@@ -126,7 +127,7 @@ def test_every_error_ends_the_read(server: ApiServer, path: str, faults: list[An
     ([CRD + "/ippools"], "whether the cluster has Calico", "ippools"),
 ])
 def test_without_permission_for_an_optional_kind_there_is_a_warning(
-    server: ApiServer, paths: list[str], unknown: str, resource: str
+    server: ClusterApi, paths: list[str], unknown: str, resource: str
 ) -> None:
     server.faults = {path: [403] for path in paths}
     warnings: list[str] = []
@@ -136,9 +137,9 @@ def test_without_permission_for_an_optional_kind_there_is_a_warning(
     assert f"So {unknown} is unknown. Allow the verb list for the resource {resource}" in warning
 
 
-def test_a_kind_that_is_forbidden_in_one_api_is_read_from_the_other(server: ApiServer) -> None:
+def test_a_kind_that_is_forbidden_in_one_api_is_read_from_the_other(server: ClusterApi) -> None:
     server.faults[CRD + "/ippools"] = [403]
-    server.lists[V3 + "/ippools"] = ("projectcalico.org/v3", "IPPool", [bare("IPPool", "pods")])
+    server.set_list(V3 + "/ippools", "projectcalico.org/v3", "IPPool", [bare("IPPool", "pods")])
     warnings: list[str] = []
     assert names(read_api(**options(server, warnings=warnings))[1], "IPPool") == ["pods"]
     assert warnings == []
@@ -146,9 +147,9 @@ def test_a_kind_that_is_forbidden_in_one_api_is_read_from_the_other(server: ApiS
 
 @pytest.mark.parametrize("resource", ["ippools", "bgpconfigurations", "felixconfigurations"])
 @pytest.mark.sampled(every=3)
-def test_calicos_rules_are_not_removed_because_a_permission_is_missing(server: ApiServer, resource: str) -> None:
-    server.lists[CRD + "/clusterinformations"] = (
-        "crd.projectcalico.org/v1", "ClusterInformation", [bare("ClusterInformation", "default")])
+def test_calicos_rules_are_not_removed_because_a_permission_is_missing(server: ClusterApi, resource: str) -> None:
+    server.set_list(CRD + "/clusterinformations",
+                    "crd.projectcalico.org/v1", "ClusterInformation", [bare("ClusterInformation", "default")])
     server.faults[f"{CRD}/{resource}"] = [403]
     with pytest.raises(ClusterFileError, match=f"{resource}: 403 fault 403 .* remove the kind from"):
         read_api(**options(server))
@@ -158,13 +159,13 @@ def test_calicos_rules_are_not_removed_because_a_permission_is_missing(server: A
     (("v1", "Pod", []), "the response is a 'PodList', not a ServiceList"),
     (("v1", "Status", []), "the response is a 'StatusList'"),
 ])
-def test_a_response_of_another_kind_is_refused(server: ApiServer, response: Any, message: str) -> None:
-    server.lists[SERVICES] = response
+def test_a_response_of_another_kind_is_refused(server: ClusterApi, response: Any, message: str) -> None:
+    server.set_list(SERVICES, *response)
     with pytest.raises(ClusterFileError, match=message):
         read_api(**options(server))
 
 
-def test_a_refused_and_an_impossible_connection_are_reported(server: ApiServer) -> None:
+def test_a_refused_and_an_impossible_connection_are_reported(server: ClusterApi) -> None:
     with pytest.raises(ClusterFileError, match="refused.*401") as error:
         read_api(**options(server, api_key="another-secret"))
     assert "another-secret" not in str(error.value)
@@ -174,11 +175,44 @@ def test_a_refused_and_an_impossible_connection_are_reported(server: ApiServer) 
             read_api(**options(server, host=f"http://127.0.0.1:{unused.getsockname()[1]}"))
 
 
+def test_a_server_that_asks_for_patience_is_asked_again(server: ClusterApi) -> None:
+    server.headers["Retry-After"] = "0"
+    server.faults[SERVICES] = [None, *[429] * 10]
+    assert len(names(read_api(**options(server))[1], "Service")) == 7
+    server.faults[SERVICES] = [429] * 11
+    with pytest.raises(ClusterFileError, match="429 fault 429"):
+        read_api(**options(server))
+
+
+def test_retry_after_is_obeyed_up_to_the_timeout(server: ClusterApi, monkeypatch: pytest.MonkeyPatch) -> None:
+    pauses: list[float] = []
+    monkeypatch.setattr("time.sleep", pauses.append)
+    for seconds in ("2", "3600"):
+        server.headers["Retry-After"], server.faults[SERVICES] = seconds, [429]
+        read_api(**options(server, kinds=["Service"]))
+    assert pauses == [2, 5]
+
+
+@pytest.mark.parametrize("name", ["127.0.0.1", "localhost"])
+def test_a_server_on_this_machine_is_reached_without_the_proxy_of_the_environment(
+    server: ClusterApi, monkeypatch: pytest.MonkeyPatch, name: str
+) -> None:
+    given = options(server, host=server.host.replace("127.0.0.1", name), kinds=["Node"])
+    with api_server(lists()) as proxy:
+        for variable, value in (("https_proxy", proxy.host), ("http_proxy", proxy.host), ("no_proxy", "")):
+            monkeypatch.setenv(variable, value)
+            monkeypatch.setenv(variable.upper(), value)
+        read_api(**given)
+        assert (len(server.requests), len(proxy.requests)) == (1, 0)
+        read_api(**given, proxy=proxy.host)
+        assert (len(server.requests), len(proxy.requests)) == (1, 1)
+
+
 def test_all_documented_kinds_can_be_read() -> None:
-    assert set(KINDS_OPTION["choices"]) == set(KINDS)
+    assert set(KINDS_OPTION["choices"]) == set(RESOURCES)
 
 
-def kubeconfig(server: ApiServer, user: dict[str, str] | None = None, **cluster: str) -> dict[str, Any]:
+def kubeconfig(server: ClusterApi, user: dict[str, str] | None = None, **cluster: str) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": "Config", "current-context": "test",
             "clusters": [{"name": "test", "cluster": {"server": server.host, **cluster}}],
             "users": [{"name": "test", "user": {"token": TOKEN} if user is None else user}],
@@ -192,14 +226,14 @@ def embedded(path: Path) -> str:
     return base64.b64encode(path.read_bytes()).decode()
 
 
-def certificate_kubeconfig(server: ApiServer, ca: Path, certificate: tuple[Path, Path] | None) -> dict[str, Any]:
+def certificate_kubeconfig(server: ClusterApi, ca: Path, certificate: tuple[Path, Path] | None) -> dict[str, Any]:
     """Return a kubeconfig like that of kubeadm, which contains the certificates."""
     user = certificate and {"client-certificate-data": embedded(certificate[0]),
                             "client-key-data": embedded(certificate[1])}
     return kubeconfig(server, user or {}, **{"certificate-authority-data": embedded(ca)})
 
 
-def read_with(server: ApiServer, **connection: Any) -> list[Any]:
+def read_with(server: ClusterApi, **connection: Any) -> list[Any]:
     return read_api(**{**options(server), "host": None, "api_key": None, **connection})[1]
 
 
@@ -223,7 +257,10 @@ def test_certificates_that_are_not_accepted(tmp_path: Path) -> None:
     ca, other = Authority(tmp_path, "ca"), Authority(tmp_path, "other")
     admin, expired = ca.issue("admin"), ca.issue("expired", expired=True)
     check = "Check the credentials in kubeconfig"
-    with api_server(lists(), tls(ca.issue("server"), ca.path)) as server:
+    context = tls(ca.issue("server"), ca.path)
+    # OpenSSL's X509_V_FLAG_NO_CHECK_TIME: like the real server, refuse an expired certificate only after the handshake.
+    context.verify_flags |= 0x200000
+    with api_server(lists(), context) as server:
         for client_ca, certificate, message in [
             (ca.path, expired, f"401 Unauthorized. {check}"),
             (ca.path, None, f'"system:anonymous" cannot list resource. {check}'),
@@ -244,7 +281,7 @@ def test_certificates_that_are_not_accepted(tmp_path: Path) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("how", ["token", "kubeconfig as a file", "kubeconfig inline"])
 @pytest.mark.sampled(every=3)
-def test_a_snapshot_from_the_api(server: ApiServer, tmp_path: Path, how: str) -> None:
+def test_a_snapshot_from_the_api(server: ClusterApi, tmp_path: Path, how: str) -> None:
     (tmp_path / "kubeconfig").write_text(yaml.safe_dump(kubeconfig(server)))
     api = {"token": {"host": server.host, "api_key": TOKEN},
            "kubeconfig as a file": {"kubeconfig": str(tmp_path / "kubeconfig"), "context": "test"},
@@ -268,7 +305,7 @@ def test_a_snapshot_from_the_api(server: ApiServer, tmp_path: Path, how: str) ->
     assert json.loads((tmp_path / "snapshots" / "last.json").read_text())["services"][0] == "default/web-0"
 
 
-def test_a_read_does_not_use_the_credentials_of_an_earlier_one(server: ApiServer, tmp_path: Path) -> None:
+def test_a_read_does_not_use_the_credentials_of_an_earlier_one(server: ClusterApi, tmp_path: Path) -> None:
     (tmp_path / "config").write_text(json.dumps({
         "current-context": "a", "contexts": [{"name": "a", "context": {"cluster": "a", "user": "a"}}],
         "clusters": [{"name": "a", "cluster": {"server": server.host}}],

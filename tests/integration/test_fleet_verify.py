@@ -13,7 +13,7 @@ from typing import Any
 
 import pytest
 import yaml
-from support.api_server import TOKEN, ApiServer, api_server
+from support.cluster_api import TOKEN, ClusterApi, api_server
 from support.fleet import Fleet, cluster, make_nodes
 from support.node import Node
 from support.playbooks import PlaybookRun
@@ -144,7 +144,7 @@ def test_calico_is_compared_where_the_cluster_has_it(fleet: Fleet) -> None:
 
 
 @pytest.fixture
-def server(fleet: Fleet) -> Iterator[ApiServer]:
+def server(fleet: Fleet) -> Iterator[ClusterApi]:
     """Run an API server, which is the source of the playbook."""
     with api_server({}) as one:
         set_objects(one, without_calico(["10.244.1.5"]))
@@ -153,31 +153,31 @@ def server(fleet: Fleet) -> Iterator[ApiServer]:
         yield one
 
 
-def set_objects(server: ApiServer, objects: Mapping[str, Any]) -> None:
+def set_objects(server: ClusterApi, objects: Mapping[str, Any]) -> None:
     paths = {"Node": "/api/v1/nodes", "Service": "/api/v1/services", "EndpointSlice": SLICES,
              "ConfigMap": "/api/v1/namespaces/kube-system/configmaps"}
     for kind, path in paths.items():
         items = [{key: value for key, value in item.items() if key not in ("kind", "apiVersion")}
                  for item in objects["items"] if item["kind"] == kind]
-        server.lists[path] = ("discovery.k8s.io/v1" if path == SLICES else "v1", kind, items)
+        server.set_list(path, "discovery.k8s.io/v1" if path == SLICES else "v1", kind, items)
 
 
 @pytest.mark.slow
 def test_only_differences_that_remain_are_drift(
-    fleet: Fleet, server: ApiServer, monkeypatch: pytest.MonkeyPatch
+    fleet: Fleet, server: ClusterApi, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     old, new = without_calico(["10.244.1.5"]), without_calico(["10.244.1.6"])
     apply(fleet, new, "node1", "node2", "node3")
     fleet.nodes["node3"].iptables("-t", "nat", "-D", "KUBE-SERVICES", "1")
-    respond = server.respond
+    selected = server.selected
 
-    def change_after_the_first_read(path: str, query: dict[str, list[str]]) -> tuple[int, bytes, str]:
-        answer = respond(path, query)
-        if path == SLICES:
+    def change_after_the_first_read(kind: str, query: dict[str, str]) -> list[dict[str, Any]]:
+        items = selected(kind, query)
+        if kind == "EndpointSlice":
             set_objects(server, new)
-        return answer
+        return items
 
-    monkeypatch.setattr(server, "respond", change_after_the_first_read)
+    monkeypatch.setattr(server, "selected", change_after_the_first_read)
     run = fleet.playbook("verify", "--limit=node1,node2,node3").failed("Drift on: node3.")
     assert re.search(r"^ok +\S+ +node\[1-2\]\n", run.stdout, re.MULTILINE), run.stdout
 
@@ -190,7 +190,7 @@ def test_only_differences_that_remain_are_drift(
 
 
 @pytest.mark.slow
-def test_errors_of_the_api_name_problem_and_fix(fleet: Fleet, server: ApiServer) -> None:
+def test_errors_of_the_api_name_problem_and_fix(fleet: Fleet, server: ClusterApi) -> None:
     server.faults["/api/v1/services"] = [403]
     run = fleet.playbook("verify").failed("/api/v1/services: 403 fault 403 of the test. Allow the verb list for the "
                                           "resource services")

@@ -14,7 +14,8 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store import Store
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster import api_client
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess, ApiClient
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Resource, Watcher
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Watcher
 from support.agent import Agent
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.cluster_api import TOKEN, cluster_api
@@ -67,7 +68,7 @@ def test_a_watch_without_events_is_no_failure(nft_agent: Agent, tmp_path: Path) 
 
     def watch() -> None:
         enter_namespace(nft_agent.node.name)
-        Watcher(ApiClient(access), Resource("Service", (SERVICES,)), collection).run(lambda _seconds: next(pauses))
+        Watcher(ApiClient(access), RESOURCES["Service"], collection).run(lambda _seconds: next(pauses))
 
     def watches() -> int:
         return sum("resourceVersion" in query for _path, query in one.requests)

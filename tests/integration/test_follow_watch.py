@@ -16,6 +16,7 @@ from queue import Queue
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store import Store
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster import api_client, watch
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from support.balancer import balancer
 from support.builders import service
 from support.cluster_api import HOST, PORT, TOKEN, ClusterApi, cluster_api, serve
@@ -41,12 +42,11 @@ class Watching:
         self.stops.put(False)
         return self._pauses.get(timeout=60)
 
-    def run(self, one: Node, access: api_client.ApiAccess) -> None:
+    def run(self, one: Node, access: api_client.ApiAccess, options: watch.WatchOptions) -> None:
         """Watch from a node."""
         enter_namespace(one.name)
         self.stops.get()
-        watch.Watcher(api_client.ApiClient(access), watch.Resource("Service", (SERVICES,)), self.services).run(
-            self._pause)
+        watch.Watcher(api_client.ApiClient(access), RESOURCES["Service"], self.services, options).run(self._pause)
 
     def _pause(self, seconds: float) -> bool:
         self._pauses.put(seconds)
@@ -54,12 +54,12 @@ class Watching:
 
 
 @contextmanager
-def watching(one: Node, folder: Path, *ports: int) -> Iterator[Watching]:
+def watching(one: Node, folder: Path, *ports: int, **options: float) -> Iterator[Watching]:
     """Watch the servers on these ports of a node."""
     access = api_client.ApiAccess(tuple(f"https://{HOST}:{port}" for port in ports), str(folder / "ca.crt"),
                                   str(folder / "token"))
     watcher = Watching()
-    threading.Thread(target=watcher.run, args=(one, access), daemon=True).start()
+    threading.Thread(target=watcher.run, args=(one, access, watch.WatchOptions(**options)), daemon=True).start()
     try:
         yield watcher
     finally:
@@ -78,11 +78,10 @@ def api(nft_node: Node, tmp_path: Path) -> Iterator[ClusterApi]:
 def test_a_server_that_hangs_behind_a_balancer_is_left(nft_node: Node, api: ClusterApi, tmp_path: Path,
                                                        monkeypatch: pytest.MonkeyPatch) -> None:
     # The limit also holds if the balancer selects the same server once more.
-    assert watch._SILENCE + api_client._TIMEOUT + (2 + 4) * watch._FIRST_DELAY <= 45
+    assert watch.WatchOptions().silence + api_client._TIMEOUT + (2 + 4) * watch._FIRST_DELAY <= 45
     monkeypatch.setattr(watch, "_WATCH_SECONDS", (1, 1))
-    monkeypatch.setattr(watch, "_SILENCE", 6)
     with balancer(nft_node.listen(HOST, 6444), lambda: nft_node.connect(HOST, PORT)) as between, watching(
-            nft_node, tmp_path, 6444) as watcher:
+            nft_node, tmp_path, 6444, silence=6) as watcher:
         assert [watcher.attempt(), watcher.attempt()] == [0, 0]
         assert between.connections == 2, "one for the list, and one for all watches"
         between.hang()

@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 import yaml
 from support.ansible_cli import run_ansible
-from support.api_server import TOKEN, ApiServer, api_server
 from support.builders import endpoint_slice, kubernetes_node, service
+from support.cluster_api import TOKEN, ClusterApi, api_server
 from support.node import node
 from support.playbooks import PlaybookRun
 
@@ -82,7 +82,7 @@ def source(tmp_path: Path) -> Source:
 
 
 @pytest.fixture
-def server(source: Source) -> Iterator[ApiServer]:
+def server(source: Source) -> Iterator[ClusterApi]:
     """Run an API server and write ``kubeconfig`` for it, with the contexts test and wrong-token."""
     items = [{key: value for key, value in node.items() if key not in ("kind", "apiVersion")} for node in NODES]
     with api_server({"/api/v1/nodes": ("v1", "Node", items)}) as one:
@@ -107,10 +107,10 @@ def test_nodes_of_a_file_become_hosts(source: Source) -> None:
             "addresses": [{"type": "InternalIP", "address": "2001:db8::12"}], "conditions": {"Ready": "False"}}}
 
 
-def test_nodes_of_the_api_become_hosts(source: Source, server: ApiServer) -> None:
+def test_nodes_of_the_api_become_hosts(source: Source, server: ClusterApi) -> None:
     inventory = source.read(kubeconfig="kubeconfig", context="test")
     assert groups(inventory) == GROUPS
-    assert {path for path, _limit, _token in server.requests} == {"/api/v1/nodes"}
+    assert {path for path, _query in server.requests} == {"/api/v1/nodes"}
     assert inventory["_meta"]["hostvars"]["node-1"]["nodenet_inventory_cluster"] == {
         "api": {"kubeconfig": str(source.folder / "kubeconfig"), "context": "test"}}
 
@@ -136,7 +136,7 @@ def test_strict_decides_about_invalid_expressions(source: Source) -> None:
     source.refused("Could not set rack for host node-3", **options, strict=True)
 
 
-def test_the_cache_replaces_requests(source: Source, server: ApiServer) -> None:
+def test_the_cache_replaces_requests(source: Source, server: ClusterApi) -> None:
     options = {"kubeconfig": "kubeconfig", "cache": True, "cache_plugin": "ansible.builtin.jsonfile",
                "cache_connection": str(source.folder / "cache")}
     first = source.read(**options)
@@ -186,17 +186,17 @@ def test_invalid_nodes_are_refused(source: Source, items: list[Any], message: st
     source.refused(message, cluster="cluster.yml")
 
 
-def test_errors_of_the_api_name_problem_and_fix(source: Source, server: ApiServer) -> None:
+def test_errors_of_the_api_name_problem_and_fix(source: Source, server: ClusterApi) -> None:
     check = f"Check the access with: kubectl --kubeconfig={source.folder}/kubeconfig"
     server.faults["/api/v1/nodes"] = [403]
     source.refused("/api/v1/nodes: 403 fault 403 of the test. Allow the verb list for the resource nodes. "
                    f"{check} get nodes", kubeconfig="kubeconfig")
     source.refused(f"{check} --context=wrong-token get nodes", kubeconfig="kubeconfig", context="wrong-token")
-    server.lists["/api/v1/nodes"] = ("v1", "Node", [])
+    server.set_list("/api/v1/nodes", "v1", "Node", [])
     source.refused(f"{server.host} contains no Node", kubeconfig="kubeconfig")
 
 
-def test_an_unreachable_api_is_reported(source: Source, server: ApiServer) -> None:
+def test_an_unreachable_api_is_reported(source: Source, server: ClusterApi) -> None:
     text = (source.folder / "kubeconfig").read_text()
     (source.folder / "kubeconfig").write_text(text.replace(server.host, "http://127.0.0.1:1"))
     source.refused("cannot connect to the server", kubeconfig="kubeconfig")
@@ -211,12 +211,12 @@ def run_verify(source: Source, *arguments: str) -> PlaybookRun:
     return PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 
-def test_playbooks_need_no_other_settings(source: Source, server: ApiServer) -> None:
+def test_playbooks_need_no_other_settings(source: Source, server: ClusterApi) -> None:
     web = service()
-    server.lists["/api/v1/services"] = ("v1", "Service", [{key: web[key] for key in ("metadata", "spec")}])
-    server.lists["/apis/discovery.k8s.io/v1/endpointslices"] = ("discovery.k8s.io/v1", "EndpointSlice", [
+    server.set_list("/api/v1/services", "v1", "Service", [{key: web[key] for key in ("metadata", "spec")}])
+    server.set_list("/apis/discovery.k8s.io/v1/endpointslices", "discovery.k8s.io/v1", "EndpointSlice", [
         endpoint_slice("10.244.1.5")])
-    server.lists["/api/v1/namespaces/kube-system/configmaps"] = ("v1", "ConfigMap", [])
+    server.set_list("/api/v1/namespaces/kube-system/configmaps", "v1", "ConfigMap", [])
     with node() as one:
         source.run(kubeconfig="kubeconfig", strict=True, compose={
             "ansible_connection": "'metal.nodenet.netns'", "ansible_python_interpreter": repr(sys.executable),

@@ -26,9 +26,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
 from support.agent import Agent
-from support.api_server import TOKEN, api_server
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.calico import everything, rules
+from support.cluster_api import TOKEN, api_server
 from support.fleet import Fleet, cluster
 from support.follower import followed_cluster, follower
 

@@ -13,7 +13,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
 from live.binaries import binary
-from support.api_server import TOKEN, api_server
+from support.cluster_api import TOKEN, api_server
 from support.saved_forms import pack_files
 
 HEADERS = ("Host", "Authorization", "Impersonate-User", "Impersonate-Group", "Proxy-Authorization")
@@ -40,9 +40,9 @@ def servers(tmp_path):
 
 
 def last_requests(servers):
-    found = [one.headers and [one.headers.get_all(name) for name in HEADERS] for one in servers]
+    found = [one.request_headers and [one.request_headers.get_all(name) for name in HEADERS] for one in servers]
     for one in servers:
-        one.headers = None
+        one.request_headers = None
     return found
 
 

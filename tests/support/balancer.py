@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A TCP balancer in the namespace of a test node, whose server can hang or go down."""
+"""A TCP balancer whose server can hang or go down."""
 
 from __future__ import annotations
 
@@ -22,9 +22,9 @@ class Balancer:
         self._connect = connect
         self._last_hanging = 0
 
-    def hang(self) -> None:
-        """Keep the existing connections open, but forward nothing on them any more. New ones work."""
-        self._last_hanging = self.connections
+    def hang(self, further: int = 0) -> None:
+        """Keep the existing connections and so many further ones open, but forward nothing on them. Later ones work."""
+        self._last_hanging = self.connections + further
 
     def serve(self, listener: socket.socket) -> None:
         """Accept connections until the listener is shut down."""

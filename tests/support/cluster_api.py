@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The API server of a cluster: HTTPS, lists, watches and faults. Tests run it inside of a test node, with changes.
+"""The API server of a cluster: lists, watches and faults. Tests run it inside of a test node, or in their own network.
 
 It is also a program for other places, which needs only Python's standard library:
 
@@ -13,6 +13,7 @@ The program listens on all addresses. Each line of its standard input is a JSON 
 from __future__ import annotations
 
 import json
+import math
 import random
 import socket
 import ssl
@@ -54,6 +55,8 @@ PATHS = {
 
 Object = dict[str, Any]
 Key = tuple[str, str, str]
+#: API version, kind and objects by path.
+Lists = Mapping[str, tuple[str, str, list[Object]]]
 
 
 class Cluster(Protocol):
@@ -75,6 +78,7 @@ class ClusterApi:
 
     def __init__(self) -> None:
         self.changed = threading.Condition()
+        self.paths = dict(PATHS)
         self.objects: dict[Key, Object] = {}
         #: Version, type and object of each change.
         self.events: list[tuple[int, str, Object]] = []
@@ -83,6 +87,8 @@ class ClusterApi:
         self.oldest = 0
         #: False: the server is too old for lists as events. ``old_etcd``: its etcd is, which it says with an event.
         self.streams_lists, self.old_etcd = True, False
+        #: Watches get no change after this version, as from a cache that lags. An old etcd causes no bookmarks.
+        self.cached_version, self.sends_bookmarks = math.inf, True
         #: The largest number of objects on a page of a list, and how many requests for further pages fail.
         self.page_size, self.expired_pages = 500, 0
         #: HTTP status for all requests to a path.
@@ -90,19 +96,33 @@ class ClusterApi:
         #: The same for watches that follow a list, and further headers of all responses that are no watch.
         self.watch_errors: dict[str, int] = {}
         self.headers: dict[str, str] = {}
+        #: Paths whose watches send nothing more, and do not end.
+        self.silent: set[str] = set()
         #: Paths whose next response is cut, or followed by invalid data.
         self.cut: list[str] = []
         self.garbage: list[str] = []
+        #: What happens to the next requests to a path: an HTTP status, ``cut`` (the connection ends after half of the
+        #: response), ``half`` (a valid response has half of the body) or None (nothing).
+        self.faults: dict[str, list[int | str | None]] = {}
+        #: The URL of :func:`api_server`, and the headers of the last request.
+        self.host, self.request_headers = "", None
         #: Path and query of each request.
         self.requests: list[tuple[str, dict[str, str]]] = []
         self.generation = 0
+
+    def set_list(self, path: str, version: str, kind: str, items: list[Object]) -> None:
+        """Serve a kind at a path, with these objects."""
+        self.paths[path] = version, kind
+        others = [item for item in self.objects.values() if item["kind"] != kind]
+        self.replace([*others, *({"apiVersion": version, "kind": kind, **item} for item in items)])
 
     def replace(self, objects: list[Object]) -> None:
         """Change the cluster to these objects, one event after the other."""
         wanted = {_key(item): item for item in objects}
         for key in [key for key in self.objects if key not in wanted]:
             self.delete(*key)
-        self.put(*(item for key, item in wanted.items() if _without_version(self.objects.get(key)) != item))
+        self.put(*(item for key, item in wanted.items()
+                   if _without_version(self.objects.get(key)) != _without_version(item)))
 
     def put(self, *objects: Object) -> None:
         """Create or change objects."""
@@ -171,24 +191,43 @@ def cluster_api(one: Node, folder: Path, api: ClusterApi | None = None) -> Itera
     """
     create_certificates(folder)
     api = api or ClusterApi()
-    server = serve(api, one.listen(HOST, PORT), folder)
-    try:
+    with _stopping(serve(api, one.listen(HOST, PORT), folder)):
         yield api
+
+
+@contextmanager
+def api_server(lists: Lists, context: ssl.SSLContext | None = None) -> Iterator[ClusterApi]:
+    """Run a server with only these paths on a free port of 127.0.0.1. ``context``: the settings for HTTPS."""
+    api, listener = ClusterApi(), socket.create_server((HOST, 0))
+    api.paths, api.host = {}, f"{'https' if context else 'http'}://{HOST}:{listener.getsockname()[1]}"
+    for path, content in lists.items():
+        api.set_list(path, *content)
+    with _stopping(_Server(api, context, listener)):
+        yield api
+
+
+@contextmanager
+def _stopping(server: _Server) -> Iterator[None]:
+    try:
+        yield
     finally:
-        api.disconnect()
+        server.api.disconnect()
         server.shutdown()
         server.server_close()
 
 
-def serve(api: ClusterApi, listener: socket.socket, folder: Path) -> ThreadingHTTPServer:
+def serve(api: ClusterApi, listener: socket.socket, folder: Path) -> _Server:
     """Start a server with the certificates of a folder."""
+    return _Server(api, tls((folder / "server.crt", folder / "server.key"), folder / "ca.crt"), listener)
+
+
+def tls(certificate: tuple[Path, Path], client_ca: Path) -> ssl.SSLContext:
+    """Return the settings of a server with this certificate and key, which accepts certificates of ``client_ca``."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
-    context.load_cert_chain(folder / "server.crt", folder / "server.key")
-    context.load_verify_locations(folder / "ca.crt")
+    context.load_cert_chain(*certificate)
+    context.load_verify_locations(client_ca)
     context.verify_mode = ssl.CERT_OPTIONAL
-    server = _Server(api, context, listener)
-    threading.Thread(target=server.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
-    return server
+    return context
 
 
 def create_certificates(folder: Path, host: str = HOST) -> None:
@@ -222,23 +261,25 @@ def _openssl(folder: Path, *words: str) -> None:
 class _Server(ThreadingHTTPServer):
     daemon_threads = True
 
-    def __init__(self, api: ClusterApi, context: ssl.SSLContext, listener: socket.socket) -> None:
+    def __init__(self, api: ClusterApi, context: ssl.SSLContext | None, listener: socket.socket) -> None:
         super().__init__(listener.getsockname(), _Handler, bind_and_activate=False)
         self.socket.close()
         self.socket = listener
         self.api = api
         self.context = context
+        threading.Thread(target=self.serve_forever, kwargs={"poll_interval": 0.02}, daemon=True).start()
 
     def finish_request(self, request: Any, client_address: Any) -> None:
         """Answer a request in its own thread."""
-        with suppress(OSError), self.context.wrap_socket(request, server_side=True) as secure:
-            super().finish_request(secure, client_address)
+        with suppress(OSError), self.context.wrap_socket(request, True) if self.context else request as connection:
+            super().finish_request(connection, client_address)
 
 
 class _Handler(BaseHTTPRequestHandler):
     protocol_version = "HTTP/1.1"
     disable_nagle_algorithm = True
     server: _Server
+    fault: int | str | None = None
 
     def do_GET(self) -> None:
         api, url = self.server.api, urlsplit(self.path)
@@ -246,18 +287,21 @@ class _Handler(BaseHTTPRequestHandler):
         # As soon as a test can see the request, disconnect() must end it.
         generation = api.generation
         api.requests.append((url.path, query))
-        certificate = self.connection.getpeercert()  # type: ignore[attr-defined]
-        if not certificate and self.headers.get("Authorization") != f"Bearer {TOKEN}":
-            self._error(401)
+        api.request_headers = self.headers
+        self.fault = api.faults[url.path].pop(0) if api.faults.get(url.path) else None
+        if refusal := self._refusal():
+            self._error(*refusal)
+        elif isinstance(self.fault, int):
+            self._error(self.fault, f"fault {self.fault} of the test")
         elif url.path in api.errors:
             self._error(api.errors[url.path])
         elif url.path in api.watch_errors and "resourceVersion" in query:
             self._error(api.watch_errors[url.path])
         elif url.path == "/version":
             self._send(200, {"major": "1", "minor": "37", "gitVersion": "v1.37.0"})
-        elif url.path not in PATHS:
+        elif url.path not in api.paths:
             parent, _slash, name = url.path.rpartition("/")
-            item = api.objects.get((PATHS.get(parent, ("", ""))[1], "", name))
+            item = api.objects.get((api.paths.get(parent, ("", ""))[1], "", name))
             self._send(200, item) if item else self._error(404)
         elif "watch" not in query:
             self._list(url.path, query)
@@ -272,10 +316,19 @@ class _Handler(BaseHTTPRequestHandler):
         """Accept the events that kube-proxy writes."""
         self._send(201, json.loads(self.rfile.read(int(self.headers["Content-Length"]))))
 
+    def _refusal(self) -> tuple[int, str] | None:
+        """Return status and message for a client without valid credentials."""
+        certificate = self.connection.getpeercert() if self.server.context else None
+        if self.headers.get("Authorization") == f"Bearer {TOKEN}":
+            return None
+        if certificate:
+            return (401, "Unauthorized") if ssl.cert_time_to_seconds(certificate["notAfter"]) < time.time() else None
+        return (401, "") if "Authorization" in self.headers else (403, 'User "system:anonymous" cannot list resource')
+
     def _list(self, path: str, query: dict[str, str]) -> None:
-        api, (version, kind) = self.server.api, PATHS[path]
+        api, (version, kind) = self.server.api, self.server.api.paths[path]
         with api.changed:
-            items, resource_version = api.selected(kind, query), str(api.version)
+            resource_version, items = str(api.version), api.selected(kind, query)
         if "continue" in query and api.expired_pages:
             api.expired_pages -= 1
             self._error(410)
@@ -288,28 +341,31 @@ class _Handler(BaseHTTPRequestHandler):
         self._send(200, {"kind": f"{kind}List", "apiVersion": version, "items": page,
                          "metadata": {"resourceVersion": resource_version, **more}})
 
-    def _error(self, status: int) -> None:
+    def _error(self, status: int, message: str = "") -> None:
         reason = {"reason": "NotFound"} if status == 404 else {}
         self._send(status, {"kind": "Status", "apiVersion": "v1", "status": "Failure", "code": status,
-                            "message": f"error {status}", **reason})
+                            "message": message or f"error {status}", **reason})
 
     def _send(self, status: int, value: Object) -> None:
         body = json.dumps(value).encode()
         path = self.path.partition("?")[0]
-        cut = path in self.server.api.cut
+        if path in self.server.api.cut:
+            self.server.api.cut.remove(path)
+            self.fault = "cut"
+        if self.fault == "half":
+            body = body[:len(body) // 2]
         self.send_response(status)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(body)))
         for name, text in self.server.api.headers.items():
             self.send_header(name, text)
         self.end_headers()
-        self.wfile.write(body[:len(body) // 2] if cut else body)
-        if cut:
-            self.server.api.cut.remove(path)
-            self.close_connection = True
+        if self.fault == "cut":
+            body, self.close_connection = body[:len(body) // 2], True
+        self.wfile.write(body)
 
     def _watch(self, path: str, query: dict[str, str], generation: int) -> None:
-        api, (version, kind) = self.server.api, PATHS[path]
+        api, (version, kind) = self.server.api, self.server.api.paths[path]
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Transfer-Encoding", "chunked")
@@ -328,14 +384,17 @@ class _Handler(BaseHTTPRequestHandler):
         while True:
             self._write(path, lines)
             with api.changed:
-                while api.generation == generation and api.version == seen and time.monotonic() < end:
+                while (api.generation == generation and min(api.version, api.cached_version) <= seen
+                       and time.monotonic() < end):
                     api.changed.wait(end - time.monotonic())
+                if path in api.silent:
+                    api.changed.wait_for(lambda: api.generation != generation)
                 if api.generation != generation or time.monotonic() >= end:
                     break
                 lines = [{"type": event, "object": item} for number, event, item in api.events
-                         if number > seen and item["kind"] == kind and matches(item, query)]
-                seen = api.version
-                if "allowWatchBookmarks" in query:
+                         if seen < number <= api.cached_version and item["kind"] == kind and matches(item, query)]
+                seen = min(api.version, api.cached_version)
+                if "allowWatchBookmarks" in query and api.sends_bookmarks:
                     lines.append({"type": "BOOKMARK", "object": {"kind": kind, "apiVersion": version, "metadata": {
                         "resourceVersion": str(seen)}}})
         self.wfile.write(b"0\r\n\r\n")

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Requests to a Kubernetes API server, for nodes: with Python's standard library only.
 
-The controller reads clusters with ``plugin_utils/cluster/api.py``, which supports everything in a kubeconfig.
+The controller reads clusters with ``plugin_utils/cluster/transport.py``, which supports everything in a kubeconfig.
 """
 
 from __future__ import annotations
@@ -13,7 +13,7 @@ import re
 import socket
 import ssl
 import time
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from email.utils import mktime_tz, parsedate_tz
 from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection
 from typing import NamedTuple
@@ -24,6 +24,7 @@ _TIMEOUT = 5.0
 #: A longer ``Retry-After`` is cut to so many seconds.
 _MAX_RETRY_AFTER = 300.0
 _MAX_MESSAGE_BYTES = 10_000
+_READ_BYTES = 1 << 16
 
 
 class ApiAccess(NamedTuple):
@@ -74,15 +75,20 @@ class ApiClient:
         #: The last failure of each server, and the monotonic time before which it wants no request.
         self._failures: dict[str, tuple[ApiError, float]] = {}
 
-    def get(self, path: str, query: Mapping[str, str], timeout: float) -> HTTPResponse:
-        """Return the response to a successful request. Raises :class:`ApiError`.
+    def get(self, path: str, query: Mapping[str, str], timeout: float) -> Iterator[bytes]:
+        """Yield the body of the response as it arrives. Raises :class:`ApiError`.
 
         The caller reads it to its end, or calls :meth:`close`. ``timeout``: seconds for which the server may be silent.
         """
-        return self._send(_Request(path, query, timeout))
+        with self._send(_Request(path, query, timeout)) as response:
+            try:
+                while part := response.read1(_READ_BYTES):
+                    yield part
+            except (OSError, HTTPException) as error:
+                raise ApiError(0, str(error) or type(error).__name__) from None
 
     def post(self, path: str, value: object, timeout: float) -> HTTPResponse:
-        """Like :meth:`get`, for a request with a JSON body. It may be sent more than once."""
+        """Return the response to a request with a JSON body, which may be sent twice. Raises :class:`ApiError`."""
         return self._send(_Request(path, {}, timeout, json.dumps(value)))
 
     def _send(self, request: _Request) -> HTTPResponse:

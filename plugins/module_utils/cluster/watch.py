@@ -8,15 +8,20 @@ from __future__ import annotations
 import json
 import random
 import time
-from collections.abc import Callable, Iterator
-from http.client import HTTPException, HTTPResponse
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, Protocol
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiClient, ApiError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import (
+    Listing,
+    Pager,
+    Resource,
+    Transport,
+    from_first_path,
+    metadata_of,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 
-#: Objects on one page of a list.
-_PAGE_SIZE = 500
 #: Seconds until the server ends a watch. Behind a TCP balancer, only this end tells a quiet cluster from a server that
 #: hangs. The next watch uses the same connection. A random number spreads the requests of many nodes.
 _WATCH_SECONDS = (20, 25)
@@ -24,30 +29,26 @@ _WATCH_SECONDS = (20, 25)
 _TRIAL_SECONDS = 2
 #: The same for a list that is sent as events.
 _LIST_SECONDS = 300
-#: A server has failed if it sends nothing for so many seconds.
-_SILENCE = _WATCH_SECONDS[1] + 5.0
-_READ_BYTES = 1 << 16
 #: The bookmark with this annotation follows the last object that existed when the watch began.
 _INITIAL_EVENTS_END = "k8s.io/initial-events-end"
+#: Seconds before a failed request is repeated for the first time. A random factor of up to 2 is applied.
+_FIRST_DELAY = 0.8
+#: Seconds between two lists of a user who may not watch.
+_POLL_PAUSE = 1.0
 
-#: Seconds before a failed request is repeated. A random factor of up to 2 is applied.
-_FIRST_DELAY, _LAST_DELAY = 0.8, 15.0
 
+class WatchOptions(NamedTuple):
+    """How a watcher treats the server. The defaults are for nodes, of which there are many."""
 
-class Resource(NamedTuple):
-    """Objects of one kind to follow."""
-
-    kind: str
-    #: API paths of the kind. The first one that the server knows is used.
-    paths: tuple[str, ...]
-    label_selector: str = ""
-    field_selector: str = ""
-
-    @property
-    def selectors(self) -> dict[str, str]:
-        """The query parameters with the selectors."""
-        return {name: value for name, value in (("labelSelector", self.label_selector),
-                                                ("fieldSelector", self.field_selector)) if value}
+    #: A server has failed if it sends nothing for so many seconds.
+    silence: float = _WATCH_SECONDS[1] + 5.0
+    #: The delay before a failed request is repeated doubles up to so many seconds.
+    last_delay: float = 15.0
+    page_size: int = 500
+    #: Whether to ask for a list as events, which needs less memory than pages.
+    streams_lists: bool = True
+    #: Whether frequent lists replace the watch if the user may not watch. Otherwise that is a failure.
+    may_poll: bool = False
 
 
 class Receiver(Protocol):
@@ -85,174 +86,144 @@ class _Expired(Exception):
 
 
 class Watcher:
-    """Follows one resource in its own thread."""
+    """Follows one resource in its own thread.
 
-    def __init__(self, client: ApiClient, resource: Resource, receiver: Receiver) -> None:
-        self._client = client
+    ``progress`` takes the version up to which the receiver has all changes, and whether the server has just shown that
+    it has nothing more to send: with a bookmark, or with the regular end of a watch.
+    """
+
+    def __init__(self, transport: Transport, resource: Resource, receiver: Receiver,
+                 options: WatchOptions | None = None, progress: Callable[[str, bool], None] | None = None) -> None:
+        #: The version of the last change, from which a watch continues. Empty: list all objects first.
+        self.version = ""
+        #: Whether lists have replaced the watch.
+        self.is_polling = False
+        self._transport = transport
         self._resource = resource
         self._receiver = receiver
-        self._paths = list(resource.paths)
-        #: The version of the last change, from which a watch continues. Empty: list all objects first.
-        self._version = ""
+        self._options = options or WatchOptions()
+        self._progress = progress
+        self._path = resource.paths[0]
         self._delay = _FIRST_DELAY
         #: Whether something has failed since a watch has last reached its end.
         self._failing = False
 
     def run(self, pause: Callable[[float], bool]) -> None:
         """Follow the resource until ``pause`` returns True. It waits so many seconds, or less to stop."""
-        while not pause(self._attempt()):
+        while not pause(self.attempt(_TRIAL_SECONDS if self._failing else random.randint(*_WATCH_SECONDS))):
             pass
-        self._client.close()
+        self._transport.close()
 
-    def _attempt(self) -> float:
-        """Watch once, after a list if one is needed. Return the seconds until the next attempt."""
+    def attempt(self, seconds: int) -> float:
+        """Watch once for so many seconds, after a list if one is needed. Return the seconds until the next attempt."""
         try:
-            if not self._version:
+            if not self.version:
                 self._list()
-            self._watch()
-        except (_Expired, ApiError, OSError, HTTPException, ValueError) as error:
+            if not self.is_polling:
+                self._watch(seconds)
+        except (_Expired, ApiError, ValueError) as error:
             return self._handle(error)
         self._receiver.failed("")
         self._delay, self._failing = _FIRST_DELAY, False
-        return 0.0
+        if not self.is_polling:
+            return 0.0
+        self.version = ""
+        return _POLL_PAUSE
 
     def _handle(self, error: Exception) -> float:
         """Report a failure, and prepare the next attempt. Return the seconds until then."""
         was_failing, self._failing = self._failing, True
-        self._client.use_next_server()
-        if not (isinstance(error, (OSError, HTTPException)) or isinstance(error, ApiError) and error.is_unavailable):
+        self._transport.use_next_server()
+        if not (isinstance(error, ApiError) and error.is_unavailable):
             # Lists also keep the objects nearly current while a server refuses all watches.
-            self._version = ""
+            self.version = ""
         if isinstance(error, _Expired) and not was_failing:
             return random.uniform(0, _FIRST_DELAY)
         self._receiver.failed(str(error) or type(error).__name__)
         if isinstance(error, ListRefused):
             return max(error.retry_after, _FIRST_DELAY)
-        wait, self._delay = self._delay * random.uniform(1, 2), min(self._delay * 2, _LAST_DELAY)
+        wait, self._delay = self._delay * random.uniform(1, 2), min(self._delay * 2, self._options.last_delay)
         return max(wait, error.retry_after) if isinstance(error, ApiError) else wait
+
+    def _reach(self, version: str, is_idle: bool) -> None:
+        if not isinstance(version, str) or not version:
+            raise ValueError(f"{self._resource.kind}: resourceVersion is missing")
+        self.version = version
+        if self._progress:
+            self._progress(version, is_idle)
 
     # --- lists ---
 
     def _list(self) -> None:
-        try:
-            self._stream_list()
-        except ApiError as error:
-            if error.is_unavailable:
-                raise
-            # The server or its etcd may be too old for this. If it has another reason, it refuses a page, too.
-            self._client.close()
-            self._read_pages()
+        items, self._path, version = from_first_path(self._resource, self._list_at)
+        self._receiver.replace(items)
+        self._reach(version, False)
 
-    def _stream_list(self) -> None:
-        """Receive all objects as events of a watch, which needs less memory than a list."""
+    def _list_at(self, path: str) -> Listing:
+        if self._options.streams_lists:
+            try:
+                return self._stream_list(path)
+            except ApiError as error:
+                if error.is_unavailable:
+                    raise
+                # The server or its etcd may be too old for this. If it has another reason, it refuses a page, too.
+                self._transport.close()
+        pager = Pager(self._transport, self._options.page_size, self._options.silence)
+        return pager.read(self._resource, path, self._receiver.reduce)
+
+    def _stream_list(self, path: str) -> Listing:
+        """Receive all objects as events of a watch."""
         items: list[dict[str, Any]] = []
-        query = {"watch": "true", "sendInitialEvents": "true", "resourceVersionMatch": "NotOlderThan",
-                 "allowWatchBookmarks": "true", "timeoutSeconds": str(_LIST_SECONDS)}
-        for kind, item in self._events(self._get(query)):
-            if kind == "BOOKMARK" and (_metadata(item).get("annotations") or {}).get(_INITIAL_EVENTS_END) == "true":
-                self._client.close()
-                self._receiver.replace(items)
-                self._version = _version(item)
-                return
+        for kind, item in self._events(path, _LIST_SECONDS, sendInitialEvents="true",
+                                       resourceVersionMatch="NotOlderThan"):
             if kind != "BOOKMARK":
                 items.append(self._receiver.reduce(item))
+            elif (metadata_of(item).get("annotations") or {}).get(_INITIAL_EVENTS_END) == "true":
+                self._transport.close()
+                return Listing(items, path, metadata_of(item).get("resourceVersion", ""))
         raise ApiError(0, f"{self._resource.kind}: the list ended before it was complete")
-
-    def _read_pages(self) -> None:
-        items: list[dict[str, Any]] = []
-        token = ""
-        while True:
-            query = {"limit": str(_PAGE_SIZE), **({"continue": token} if token else {})}
-            try:
-                with self._get(query) as response:
-                    page = json.loads(response.read())
-            except ApiError as error:
-                # The rest of the list has expired. Start again, with larger steps between the attempts.
-                raise ValueError(str(error)) if error.status == 410 else error from None
-            found = page.get("items") if isinstance(page, dict) else None
-            if not isinstance(page, dict) or page.get("kind") != f"{self._resource.kind}List" or found is None:
-                raise ValueError(f"{self._resource.kind}: the response is not a list: {short_repr(page)}")
-            items += [self._reduce(item, page.get("apiVersion")) for item in found]
-            token = _metadata(page).get("continue") or ""
-            if not token:
-                self._receiver.replace(items)
-                self._version = _version(page)
-                return
-
-    def _reduce(self, item: Any, api_version: Any) -> dict[str, Any]:
-        if not isinstance(item, dict):
-            raise ValueError(f"{self._resource.kind}: an item of the list is not an object: {short_repr(item)}")
-        # A list has kind and version only once.
-        return self._receiver.reduce({"apiVersion": api_version, "kind": self._resource.kind, **item})
 
     # --- changes ---
 
-    def _watch(self) -> None:
+    def _watch(self, seconds: int) -> None:
         """Receive changes until the server ends the watch. Raises :class:`_Expired`."""
-        query = {"watch": "true", "resourceVersion": self._version, "allowWatchBookmarks": "true",
-                 "timeoutSeconds": str(_TRIAL_SECONDS if self._failing else random.randint(*_WATCH_SECONDS))}
         started, has_changes = time.monotonic(), False
         try:
-            response = self._get(query)
+            for kind, item in self._events(self._path, seconds, resourceVersion=self.version):
+                if kind == "DELETED":
+                    self._receiver.delete(item)
+                elif kind != "BOOKMARK":
+                    self._receiver.update(self._receiver.reduce(item))
+                self._reach(metadata_of(item).get("resourceVersion", ""), kind == "BOOKMARK")
+                if kind != "BOOKMARK":
+                    self._delay, has_changes = _FIRST_DELAY, True
         except ApiError as error:
-            if error.status == 410:
-                raise _Expired from None
-            raise
-        for kind, item in self._events(response):
-            if kind == "DELETED":
-                self._receiver.delete(item)
-            elif kind != "BOOKMARK":
-                self._receiver.update(self._receiver.reduce(item))
-            self._version = _version(item)
-            if kind != "BOOKMARK":
-                self._delay, has_changes = _FIRST_DELAY, True
+            if error.status == 403 and self._options.may_poll:
+                self.is_polling = True
+                return
+            raise _Expired if error.status == 410 else error from None
         if not has_changes and time.monotonic() - started < 1:
             # Do not repeat this without a pause.
             raise ApiError(0, f"{self._resource.kind}: the server ended the watch immediately")
+        self._reach(self.version, True)
 
-    def _events(self, response: HTTPResponse) -> Iterator[tuple[str, dict[str, Any]]]:
-        """Yield type and object of each event. Raises :class:`_Expired`, :class:`ApiError` and ``ValueError``."""
-        with response:
-            for line in _lines(response):
-                event = json.loads(line)
-                kind, item = (event.get("type"), event.get("object")) if isinstance(event, dict) else (None, None)
-                if not isinstance(item, dict) or kind not in ("ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR"):
-                    raise ValueError(f"{self._resource.kind}: not an event: {short_repr(event)}")
-                if kind == "ERROR":
-                    if item.get("code") == 410:
-                        raise _Expired
-                    raise ApiError(int(item.get("code") or 0), f"{self._resource.kind}: {item.get('message')}")
-                yield str(kind), item
+    def _events(self, path: str, seconds: int, **query: str) -> Iterator[tuple[str, dict[str, Any]]]:
+        """Yield type and object of each event. Raises :class:`ApiError` and ``ValueError``."""
+        query.update(self._resource.selectors, watch="true", allowWatchBookmarks="true", timeoutSeconds=str(seconds))
+        for line in self._lines(self._transport.get(path, query, self._options.silence)):
+            event = json.loads(line)
+            kind, item = (event.get("type"), event.get("object")) if isinstance(event, dict) else (None, None)
+            if not isinstance(item, dict) or kind not in ("ADDED", "MODIFIED", "DELETED", "BOOKMARK", "ERROR"):
+                raise ValueError(f"{self._resource.kind}: not an event: {short_repr(event)}")
+            if kind == "ERROR":
+                raise ApiError(int(item.get("code") or 0), f"{self._resource.kind}: {item.get('message')}")
+            yield str(kind), item
 
-    def _get(self, query: dict[str, str]) -> HTTPResponse:
-        """Request the first path, and forget it if the server does not know it but there is another one."""
-        while True:
-            try:
-                return self._client.get(self._paths[0], {**self._resource.selectors, **query}, _SILENCE)
-            except ApiError as error:
-                if error.status != 404 or len(self._paths) == 1:
-                    raise
-                del self._paths[0]
-
-
-def _lines(response: HTTPResponse) -> Iterator[bytes]:
-    """Yield the complete lines of a response. The server may send them in parts of any size."""
-    rest = b""
-    while True:
-        data = response.read1(_READ_BYTES)
-        if not data:
-            return
-        *lines, rest = (rest + data).split(b"\n")
-        yield from filter(None, lines)
-
-
-def _metadata(item: dict[str, Any]) -> dict[str, Any]:
-    metadata = item.get("metadata")
-    return metadata if isinstance(metadata, dict) else {}
-
-
-def _version(item: dict[str, Any]) -> str:
-    version = _metadata(item).get("resourceVersion")
-    if not isinstance(version, str) or not version:
-        raise ValueError(f"{item.get('kind')}: resourceVersion is missing")
-    return version
+    def _lines(self, parts: Iterable[bytes]) -> Iterator[bytes]:
+        """Yield the lines of a response. The server may send them in parts of any size."""
+        rest = b""
+        for part in parts:
+            *lines, rest = (rest + part).split(b"\n")
+            yield from filter(None, lines)
+        if rest:
+            raise ApiError(0, f"{self._resource.kind}: the last event is incomplete")

@@ -4,18 +4,24 @@
 """The changes of a cluster since a snapshot: a file that ``recorder.py`` writes, and that the tasks of all hosts read.
 
 It lasts for one run of Ansible, and has a JSON list in each line. Times are those of the controller's monotonic clock,
-so the clocks of nodes and of the API server do not matter.
+so the clocks of nodes and of the API server do not matter. A change has the time at which the controller learned of it.
+That can be seconds after a node did, so a reader must not ignore the changes after the moment that it waited for.
 """
 
 from __future__ import annotations
 
 import json
+import math
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-#: How an entry was learned. A list can miss states between two of its results, a watch cannot.
-WATCH, LIST, FAILURE = "watch", "list", "failure"
+#: How a change was learned. A list can miss states between two of its results, a watch cannot.
+WATCH, LIST = "watch", "list"
+#: An entry without a key: all changes before its time are in the log.
+CONFIRMED = "confirmed"
+#: A reader asks for a confirmation by adding a byte to the file with this suffix.
+REQUESTS = ".requests"
 #: Seconds to wait for the recorder.
 _PATIENCE = 30
 
@@ -24,13 +30,13 @@ Key = tuple[str, ...]
 
 
 class LogEntry(NamedTuple):
-    """A change of one object, or without a key, the status of a kind."""
+    """A change of one object, or without a key, a confirmation."""
 
     time: float
     kind: str
     how: str
     key: Key = ()
-    #: The reduced object, None after its deletion; the message of a failure.
+    #: The reduced object, None after its deletion. Of a confirmation: why no later one is to be expected.
     value: Any = None
 
 
@@ -51,40 +57,54 @@ class FinishedLog:
 
 
 class ChangeLog(FinishedLog):
-    """Reads the file while it grows. Raises ``ValueError`` if it no longer exists."""
+    """Reads the file while it grows. Raises ``ValueError`` if it no longer exists.
 
-    def __init__(self, path: str) -> None:
+    Of the changes before ``since``, only the last one of each object is parsed and kept.
+    """
+
+    def __init__(self, path: str, since: float = -math.inf) -> None:
         self._path, self._position = path, 0
-        header, *entries = self._new_lines()
-        super().__init__(header[0], [])
+        header, *lines = self._new_lines()
+        sha256, start, _kinds = json.loads(header)
+        super().__init__(sha256, [])
         #: The time from which all states are known.
-        self.start: float = header[1]
-        self._status = {kind: LogEntry(self.start, kind, LIST) for kind in header[2]}
-        self._add(entries)
+        self.start: float = start
+        self._confirmed = LogEntry(-math.inf, "", CONFIRMED)
+        self._add(_without_superseded(lines, since))
 
     def refresh(self) -> None:
         """Read what was added."""
         self._add(self._new_lines())
 
     def wait_for(self, moment: float) -> str:
-        """Wait until the changes up to a moment are in the log. Return why they are not; empty if they are."""
-        while True:
-            time.sleep(max(0.05, moment - time.monotonic()))
-            self.refresh()
-            if all(one.how == WATCH or one.time >= moment for one in self._status.values()):
-                return next((str(one.value) for one in self._status.values() if one.how == FAILURE), "")
-            if time.monotonic() > moment + _PATIENCE:
-                return f"the API server has not answered for {_PATIENCE} seconds"
+        """Wait until the API server has confirmed that the log has all changes up to a moment.
 
-    def _add(self, lines: Iterable[Any]) -> None:
-        for at, kind, how, key, value in lines:
+        Return why it has not; empty if it has.
+        """
+        time.sleep(max(0, moment - time.monotonic()))
+        self.refresh()
+        if self._confirmed.time < moment:
+            with open(self._path + REQUESTS, "ab") as file:
+                file.write(b"?")
+        deadline = time.monotonic() + _PATIENCE
+        while self._confirmed.time < moment:
+            if self._confirmed.value:
+                return str(self._confirmed.value)
+            if time.monotonic() > deadline:
+                return f"the API server has not answered for {_PATIENCE} seconds"
+            time.sleep(0.05)
+            self.refresh()
+        return ""
+
+    def _add(self, lines: list[bytes]) -> None:
+        for at, kind, how, key, value in json.loads(b"[%s]" % b",".join(lines)):
             entry = LogEntry(at, kind, how, tuple(key), value)
             if key:
                 self.changes.append(entry)
-            else:
-                self._status[kind] = entry
+            elif how == CONFIRMED:
+                self._confirmed = entry
 
-    def _new_lines(self) -> list[Any]:
+    def _new_lines(self) -> list[bytes]:
         try:
             with open(self._path, "rb") as file:
                 file.seek(self._position)
@@ -94,4 +114,16 @@ class ChangeLog(FinishedLog):
                              "run of Ansible that made the snapshot") from None
         end = data.rfind(b"\n") + 1
         self._position += end
-        return [json.loads(line) for line in data[:end].splitlines()]
+        return data[:end].splitlines()
+
+
+def _without_superseded(lines: list[bytes], since: float) -> list[bytes]:
+    """Return the last line of each key before a moment, and all later lines. A line begins with time and key."""
+    last, recent = {}, []
+    for line in lines:
+        key = line[line.index(b"[", 1):line.index(b"]")]
+        if key == b"[" or float(line[1:line.index(b",")]) < since:
+            last[key] = line
+        else:
+            recent.append(line)
+    return [*last.values(), *recent]

@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
     read_file,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import MARKER_KIND
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import meant_kind, mistyped_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError, check_not_redacted
@@ -36,7 +37,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts impo
     is_bundle_archive,
     may_be_needed,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import KINDS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import (
     load_items,
     no_garbage_collection,
@@ -46,7 +46,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection im
 
 #: Other programs have kinds with the same names, such as the Nodes of Longhorn.
 _API_GROUPS = {kind: {path.split("/")[2] if path.startswith("/apis/") else "" for path in found.paths}
-               for kind, found in KINDS.items()}
+               for kind, found in RESOURCES.items()}
 _kinds_in = re.compile(rb"kind[\"']?\s*:\s*[\"']?(\w+?)(?:List)?\b").findall
 _begins_like_objects = re.compile(rb"(?:\s|#[^\n]*\n)*(?:[{\[]|---|(?:- )?(?:apiVersion|kind|items|metadata):)").match
 #: Older versions of troubleshoot.sh write no kinds.

@@ -5,29 +5,26 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Mapping
+from contextlib import closing
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import (
-    Forbidden,
-    connected,
-    list_kind,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Pager
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, list_resource
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import SERVICE_LABEL, Names
 
 
 def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[str]]:
     """Return objects and notes. ``api``: the option of ``cluster_snapshot``. Raises ``ClusterFileError``."""
-    connection = {name: value for name, value in api.items() if name not in ("kinds", "page_size", "timeout")}
     notes = []
-    with connected(connection, api["timeout"]) as (server, get):
-        def select(kind: str, namespace: str = "", **selectors: str) -> list[Any]:
-            def get_selected(path: str, query: dict[str, Any]) -> Iterator[bytes]:
-                group, _slash, resource = path.rpartition("/")
-                return get(f"{group}/namespaces/{namespace}/{resource}" if namespace else path, {**query, **selectors})
-            return list_kind(server, get_selected, kind, api["page_size"]).items
+    with connected(api) as new_transport, closing(new_transport()) as transport:
+        def select(kind: str, namespace: str = "", label_selector: str = "", field_selector: str = "") -> list[Any]:
+            resource = RESOURCES[kind]._replace(label_selector=label_selector, field_selector=field_selector)
+            pager = Pager(transport, api["page_size"], api["timeout"])
+            return list_resource(transport.server, pager, resource.in_namespace(namespace)).items
 
         try:
             items = [*select("Node"),

@@ -14,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
     node_name_of,
     read_input,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Resource
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Resource
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
 
 #: The objects of each kind by namespace.
@@ -48,23 +48,22 @@ def needed_resources(configurations: Iterable[Configuration]) -> list[Resource]:
             continue
         name = node_name_of(one.params.get("node_name"))
         if one.module == "kube_nat_chains":
-            resources["Service"] = Resource("Service", ("/api/v1/services",), f"!{_PROXY_NAME}")
-            resources["EndpointSlice"] = Resource("EndpointSlice", ("/apis/discovery.k8s.io/v1/endpointslices",),
-                                                  f"!service.kubernetes.io/headless,!{_PROXY_NAME}")
-            resources.setdefault("Node", Resource("Node", ("/api/v1/nodes",), field_selector=f"metadata.name={name}"))
+            resources["Service"] = RESOURCES["Service"]._replace(label_selector=f"!{_PROXY_NAME}")
+            resources["EndpointSlice"] = RESOURCES["EndpointSlice"]._replace(
+                label_selector=f"!service.kubernetes.io/headless,!{_PROXY_NAME}")
+            resources.setdefault("Node", RESOURCES["Node"]._replace(field_selector=f"metadata.name={name}"))
             if one.params.get("mode") == NFTABLES:
-                resources["ServiceCIDR"] = Resource("ServiceCIDR", ("/apis/networking.k8s.io/v1/servicecidrs",))
+                resources["ServiceCIDR"] = RESOURCES["ServiceCIDR"]
         elif one.module == "floating_ip":
             kind = "WorkloadEndpoint" if _has_workload_endpoints(one.params) else "Pod"
             if kind == "Pod" and one.params.get("enabled") is False:
                 # The module ignores them, so the node needs no right to read them.
                 continue
-            resources[kind] = (Resource(kind, ("/apis/projectcalico.org/v3/workloadendpoints",)) if kind != "Pod"
-                               else Resource(kind, ("/api/v1/pods",), field_selector=f"spec.nodeName={name}"))
+            resources[kind] = RESOURCES[kind]._replace(field_selector=f"spec.nodeName={name}" if kind == "Pod" else "")
         else:
-            resources.update((kind, _calico(kind)) for kind in KINDS[one.module] if kind != "Node")
+            resources.update((kind, RESOURCES[kind]) for kind in KINDS[one.module] if kind != "Node")
             if one.params.get("exclusions") == "pools_and_hosts":
-                resources["Node"] = Resource("Node", ("/api/v1/nodes",))
+                resources["Node"] = RESOURCES["Node"]
     return list(resources.values())
 
 
@@ -84,11 +83,6 @@ def applied_objects(configurations: Sequence[Configuration], log: Callable[[str]
             except (ValueError, KeyError, TypeError) as error:
                 log(f"warning: the cluster file that was applied last cannot be read: {error}")
     return []
-
-
-def _calico(kind: str) -> Resource:
-    name = f"{kind.lower()}s"
-    return Resource(kind, (f"/apis/crd.projectcalico.org/v1/{name}", f"/apis/projectcalico.org/v3/{name}"))
 
 
 def _has_workload_endpoints(params: Params) -> bool:

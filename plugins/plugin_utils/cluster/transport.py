@@ -1,0 +1,173 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Requests to a Kubernetes API server, for the controller: with the package kubernetes, and any kubeconfig."""
+
+from __future__ import annotations
+
+import json
+import ssl
+import tempfile
+import time
+from collections.abc import Callable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from ipaddress import ip_address
+from typing import Any
+from urllib.parse import unquote, urlsplit
+
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError, without_credentials
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import (
+    connection_options,
+    hide_credentials,
+)
+
+#: How often to repeat a request that the server refuses with the header ``Retry-After``, as kubectl does.
+_REFUSALS = 10
+#: Options of ``cluster_snapshot`` that are not for the connection.
+_READ_OPTIONS = ("kinds", "page_size", "timeout")
+
+
+class KubeTransport:
+    """A transport with a connection of its own. Messages name the path, but not the server."""
+
+    def __init__(self, client: Any, options: Mapping[str, Any], max_timeout: float) -> None:
+        self.server = without_credentials(str(client.configuration.host))
+        self._client, self._options, self._max_timeout = client, options, max_timeout
+        #: Seconds that the last list has waited for its response, or in vain.
+        self._last_wait = 0.0
+
+    def get(self, path: str, query: Mapping[str, str], timeout: float) -> Iterator[bytes]:
+        """Yield the body of the response as it arrives. Raises :class:`ApiError`.
+
+        A short ``timeout`` finds a dead connection soon. For lists, it grows if the server proves to be slow.
+        """
+        from kubernetes.dynamic.exceptions import DynamicApiError
+
+        started, response = time.monotonic(), None
+        if "watch" not in query:
+            timeout = min(max(timeout, 2 * self._last_wait), self._max_timeout)
+        try:
+            try:
+                response = self._client.request("get", path, query_params=list(query.items()), serialize=False,
+                                                _request_timeout=(timeout, timeout))
+            finally:
+                if "watch" not in query:
+                    self._last_wait = time.monotonic() - started
+            yield from response.stream(amt=1 << 20, decode_content=True)
+        except Exception as error:  # Errors of credentials, TLS and the network have no common class.
+            status = int(error.status or 0) if isinstance(error, DynamicApiError) else 0
+            if status:
+                message = f"{path}: {status} {_message(error)}"
+            elif response is None:
+                message = _connection_error(error)
+            else:
+                message = f"{path}: the response is incomplete: {error}"
+            raise ApiError(status, hide_credentials(message, self._options)) from None
+
+    def close(self) -> None:
+        """Close the connection. The next request opens a new one."""
+        self._client.client.rest_client.pool_manager.clear()
+
+    def use_next_server(self) -> None:
+        """Close the connection. There is only one address, but a balancer may select another server."""
+        self.close()
+
+
+@contextmanager
+def connected(api: Mapping[str, Any], retries: int = 3) -> Iterator[Callable[[], KubeTransport]]:
+    """Yield a function that returns a new transport. Raises ``ClusterFileError``.
+
+    ``api``: the option of ``cluster_snapshot``. ``retries``: how often to repeat a request that gets no response.
+
+    Afterwards, delete the temporary files of the Kubernetes client, which can contain keys from a kubeconfig.
+    The client itself deletes them only when the process ends, and not in Ansible's worker processes.
+    """
+    options = connection_options({name: value for name, value in api.items() if name not in _READ_OPTIONS})
+    before = tempfile.tempdir
+    with tempfile.TemporaryDirectory(prefix="nodenet-") as folder:
+        tempfile.tempdir = folder
+        try:
+            yield _transports(options, api["timeout"], retries)
+        except ClusterFileError as error:
+            raise ClusterFileError(hide_credentials(str(error), options)) from None
+        finally:
+            tempfile.tempdir = before
+
+
+def _transports(options: Mapping[str, Any], timeout: float, retries: int) -> Callable[[], KubeTransport]:
+    try:
+        # Its function get_api_client would also request the server's list of resources, without a time limit.
+        from ansible_collections.kubernetes.core.plugins.module_utils.k8s.client import (
+            _create_auth_spec,
+            _create_configuration,
+            _create_headers,
+            _set_header,
+        )
+        from kubernetes.client import ApiClient, Configuration
+        from kubernetes.dynamic import DynamicClient
+    except ImportError as error:
+        raise ClusterFileError("api: the controller needs the collection kubernetes.core and the Python package "
+                               f"kubernetes: {error}") from None
+    # The client keeps the credentials of an earlier kubeconfig, such as that of the inventory, as its defaults.
+    Configuration.set_default(None)
+    try:
+        settings = _create_auth_spec(**{**options, **_proxy_login(options.get("proxy") or "")})
+        configuration = _create_configuration(settings)
+        # Like kubectl, use a proxy for a server on this machine only if an option or the kubeconfig names it.
+        if not settings.get("proxy") and _is_loopback(urlsplit(configuration.host).hostname or ""):
+            configuration.proxy = None
+    except Exception as error:  # Errors of the configuration have no common class.
+        raise ClusterFileError(f"api: {_connection_error(error)}") from None
+    configuration.retries = _retry_policy(retries, timeout)
+
+    def new_transport() -> KubeTransport:
+        try:
+            client = ApiClient(configuration)
+        except Exception as error:  # For example, the URL of the proxy is invalid.
+            raise ClusterFileError(f"api: {_connection_error(error)}") from None
+        for name, value in _create_headers(**options).items():
+            _set_header(client, name, value)
+        return KubeTransport(DynamicClient(client, discoverer=lambda *_arguments: None), options, timeout)
+
+    return new_transport
+
+
+def _retry_policy(retries: int, max_wait: float) -> Any:
+    from urllib3 import Retry
+
+    class Policy(Retry):
+        def parse_retry_after(self, retry_after: str) -> float:
+            return min(super().parse_retry_after(retry_after), max_wait)
+
+    return Policy(total=_REFUSALS, connect=retries, read=retries, other=0, raise_on_status=False)
+
+
+def _is_loopback(host: str) -> bool:
+    with suppress(ValueError):
+        return ip_address(host).is_loopback
+    return host == "localhost"
+
+
+def _proxy_login(url: str) -> dict[str, Any]:
+    """Return the option for the credentials in the URL of a proxy, which the client ignores there."""
+    login = urlsplit(url).netloc.rpartition("@")[0]
+    return {"proxy_headers": {"proxy_basic_auth": unquote(login)}} if login else {}
+
+
+def _connection_error(error: Exception) -> str:
+    """Describe why there is no connection, and what to check."""
+    # urllib3 wraps an error of the module ssl twice.
+    for cause in getattr(getattr(error, "reason", None), "args", ()):
+        if isinstance(cause, ssl.SSLCertVerificationError):
+            return (f"the certificate of the server is not trusted: {cause.verify_message}. Check ca_cert or the "
+                    "certificate authority in kubeconfig, and whether the server's certificate has expired")
+    return f"cannot connect to the server: {error}. Check host, kubeconfig and context, and the network"
+
+
+def _message(error: Any) -> str:
+    """Return the server's message in an exception of the client, whose own text has all headers."""
+    try:
+        return str(json.loads(error.body)["message"])[:300]
+    except (ValueError, KeyError, TypeError):
+        return str(error.reason)[:300]
