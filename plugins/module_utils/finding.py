@@ -22,6 +22,14 @@ _RUNNING_MODULE = "*"
 REWRITE = "Restart the program that manages these rules, or run metal.nodenet.apply where the collection does"
 
 
+class Destination(NamedTuple):
+    """What clients connect to."""
+
+    protocol: str = ""
+    port: int = 0
+    addresses: tuple[str, ...] = ()
+
+
 class Finding(NamedTuple):
     """One result of an audit."""
 
@@ -36,10 +44,13 @@ class Finding(NamedTuple):
     #: What was found, for people.
     evidence: str
     fix: str
+    #: Only ``nftables_readiness`` reports it.
+    destination: Destination = Destination()
 
     def to_json(self) -> dict[str, Any]:
         """Return the finding as results and verify.json have it."""
-        return {**self._asdict(), "subject": list(self.subject)}
+        return {"code": self.code, "severity": self.severity, "module": self.module, "subject": list(self.subject),
+                "total": self.total, "evidence": self.evidence, "fix": self.fix}
 
     @classmethod
     def from_json(cls, found: Mapping[str, Any]) -> Finding:

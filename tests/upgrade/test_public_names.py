@@ -9,7 +9,6 @@ A line of that file is never removed: a renamed thing keeps its old name as an a
 
 from __future__ import annotations
 
-import ast
 import json
 import re
 import subprocess
@@ -18,7 +17,7 @@ from pathlib import Path
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import _parser
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes, readiness_codes
 from support.fleet import TOP
 
 LIST = Path(__file__).with_name("public_names.txt")
@@ -68,16 +67,6 @@ def commands(prefix, parser):
                 yield from commands(f"{prefix} {name}", command)
         elif action.dest != "help":
             yield from (f"{prefix} {word}" for word in action.option_strings or [action.dest.upper()])
-
-
-def readiness_codes():
-    """Yield the kinds that ``nftables_readiness`` can return. They have no table, so this reads the code."""
-    for path in (TOP / "plugins").rglob("*.py"):
-        source = path.read_text()
-        if "readiness.findings import" in source:
-            for call in ast.walk(ast.parse(source)):
-                if isinstance(call, ast.Call) and ast.unparse(call.func) in ("Finding", "NotChecked"):
-                    yield ast.literal_eval(call.args[0])
 
 
 def public_names():

@@ -13,7 +13,7 @@ from contextlib import contextmanager
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE, AuditRequest, pack, unpack
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_state
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.ipvs import forwarding_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.ipvs import forwarding_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipvs import read_ipvsadm
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.modules import ipvs_cleanup, nftables_readiness, node_audit

@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, NFTABLES, ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, reason_of
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
@@ -99,9 +99,8 @@ def _run(checks: Sequence[Check], node: NodeState, family: str, call: Callable[[
                 yield from ((check, result) for result in call(check))
         except Exception as error:
             # A defect of one check must not hide the outage that another one finds.
-            reason = str(error) if isinstance(error, NetfilterError) else f"{type(error).__name__}: {error}"
             yield None, convert(Cause(NOT_DIAGNOSED, f"{f'{family}: ' if family else ''}{check.subject} could not be "
-                                      f"checked: {reason}", outcome=UNKNOWN))
+                                      f"checked: {reason_of(error)}", outcome=UNKNOWN))
     if skipped:
         yield None, convert(Cause(NOT_DIAGNOSED, f"not checked without the node's {' and '.join(missing)}: "
                                   f"{', '.join(skipped)}", outcome=WORKS))

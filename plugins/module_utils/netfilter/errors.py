@@ -62,3 +62,8 @@ class LockError(ToolError):
 
 class FlowError(NetfilterError):
     """The kernel's connection tracking table could not be read or changed."""
+
+
+def reason_of(error: Exception) -> str:
+    """Return why something could not be done. An unexpected error is named by its type."""
+    return str(error) if isinstance(error, NetfilterError) else f"{type(error).__name__}: {error}"

@@ -11,8 +11,16 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import NODE_PORT, Frontend, frontends_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.node_ports import accepting_addresses
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
+    Switch,
+    SwitchCheck,
+    at,
+    not_checked,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import (
     absent_state,
     desired_state,
@@ -21,13 +29,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.findings import (
-    Finding,
-    NotChecked,
-    Result,
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import (
+    IPTABLES,
+    ProxyOptions,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.node_ports import accepting_addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import ServicePorts
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState, Table
@@ -52,29 +57,25 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effect
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import STATES, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import complement, single, subtract
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, protocol_number
 
 _ALL_ADDRESSES = ("0.0.0.0/0", "::/0")
+_HEALTH_CHECK = "health check node port"
 
-
-class _Frontend(NamedTuple):
-    """An address and port of a service, and what users call them."""
-
-    address: str
-    protocol: str
-    port: int
-    name: str
-    #: Whether the address belongs to this node.
-    on_node: bool = False
-    #: How to accept its connections in a firewall.
-    action: str = "Accept packets with the connection state DNAT in the chain FORWARD"
+FIREWALL = Code(
+    "firewall", WARNING, "kube-proxy no longer accepts packets before other rules drop them, such as Docker's policy "
+    "of FORWARD. After IPVS mode, requests also begin to pass FORWARD",
+    "Accept packets with the connection state DNAT in the chain FORWARD")
+TRAFFIC = Code("traffic", WARNING, "from iptables mode: another difference for new connections",
+               "Check whether clients of the service depend on that")
 
 
 def traffic_findings(rules: RuleSet, cluster: Cluster, options: ProxyOptions,
-                     services: ServicePorts) -> Iterator[Result]:
+                     services: ServicePorts) -> Iterator[Finding]:
     """Yield a finding for each frontend of one address family whose new connections change.
 
     ``rules``: all current rules of the node
@@ -87,7 +88,7 @@ def traffic_findings(rules: RuleSet, cluster: Cluster, options: ProxyOptions,
                           frozenset(), ())
             yield from _port_findings(port, one, options, rules, foreign)
     except NetfilterError as error:
-        yield NotChecked("firewall", f"the rules of this node cannot be evaluated: {error}")
+        yield not_checked(FIREWALL, f"the rules of this node cannot be evaluated: {error}")
 
 
 def _port_findings(port: ServicePort, cluster: Cluster, options: ProxyOptions, rules: RuleSet,
@@ -105,9 +106,12 @@ def _port_findings(port: ServicePort, cluster: Cluster, options: ProxyOptions, r
     before = rules.with_tables(_tables_after(foreign, state))
     after = rules.with_tables({**foreign, TABLE: table})
     for frontend in _frontends(port, options, rules.family):
-        found = _effects(compare_destination(before, after, _destination(frontend)), frontend.on_node)
+        protocol = "tcp" if frontend.kind == _HEALTH_CHECK else port.key.protocol
+        destination = Destination(network_ranges(frontend.address), single(protocol_number(protocol)),
+                                  single(frontend.port))
+        found = _effects(compare_destination(before, after, destination), frontend.kind in (NODE_PORT, _HEALTH_CHECK))
         if found:
-            yield _finding(port, frontend, found)
+            yield at(_finding(frontend, found), port, frontend.port, [frontend.address], protocol)
 
 
 def reply_findings(foreign: RuleSet, pod_cidr: str | None, mode: str = "iptables") -> Iterator[Finding]:
@@ -122,8 +126,9 @@ def reply_findings(foreign: RuleSet, pod_cidr: str | None, mode: str = "iptables
     requests = Packets(source=pods, destination=others, state=single(STATES["NEW"]))
     replies = Packets(source=others, destination=pods, state=single(STATES["ESTABLISHED"]))
     if _are_accepted(foreign, requests) and not _are_accepted(foreign, replies):
-        yield Finding("firewall", "A firewall in iptables drops replies to pods, which kube-proxy accepts before it in "
-                      f"{mode} mode", "Accept packets with the connection state ESTABLISHED in the chain FORWARD")
+        yield FIREWALL.finding(
+            f"A firewall in iptables drops replies to pods, which kube-proxy accepts before it in {mode} mode",
+        )._replace(fix="Accept packets with the connection state ESTABLISHED in the chain FORWARD")
 
 
 def _are_accepted(rules: RuleSet, packets: Packets) -> bool:
@@ -140,26 +145,13 @@ def _tables_after(current: Mapping[str, Table], desired: DesiredState) -> dict[s
     return tables
 
 
-def _frontends(port: ServicePort, options: ProxyOptions, family: str) -> Iterator[_Frontend]:
-    protocol = port.key.protocol
-    yield _Frontend(port.cluster_ip, protocol, port.port, "the cluster IP")
-    for ip in port.external_ips:
-        yield _Frontend(ip, protocol, port.port, "the external IP")
-    for ip in port.load_balancer_vips:
-        yield _Frontend(ip, protocol, port.port, "the load balancer IP")
+def _frontends(port: ServicePort, options: ProxyOptions, family: str) -> Iterator[Frontend]:
     # One address stands for all that accept node ports: the primary one, if possible.
     accepting = accepting_addresses(options, family)
     node_ip = next((one for one in (options.node_ips.get(family), *accepting) if one in accepting), None)
-    if node_ip and port.node_port:
-        yield _Frontend(node_ip, protocol, port.node_port, "the node port", True)
+    yield from frontends_of(port, [node_ip] if node_ip else [])
     if node_ip and port.health_check_node_port:
-        yield _Frontend(node_ip, "tcp", port.health_check_node_port, "the health check node port", True,
-                        "Accept packets to this port in the chain INPUT")
-
-
-def _destination(frontend: _Frontend) -> Destination:
-    return Destination(network_ranges(frontend.address), single(protocol_number(frontend.protocol)),
-                       single(frontend.port))
+        yield Frontend(_HEALTH_CHECK, node_ip, port.health_check_node_port)
 
 
 def _effects(changes: Sequence[TrafficChange], on_node: bool) -> set[str]:
@@ -188,10 +180,23 @@ def _is_visible(change: TrafficChange) -> bool:
     return before != after
 
 
-def _finding(port: ServicePort, frontend: _Frontend, found: set[str]) -> Finding:
-    where = port.name, frontend.protocol, frontend.port, (frontend.address,)
-    if found & {DROPPED, REJECTED}:
-        return Finding("firewall", f"A firewall in iptables drops connections to {frontend.name}, which kube-proxy "
-                       "accepts before it in iptables mode", frontend.action, *where)
-    return Finding("traffic", f"Connections to {frontend.name} are treated differently: {', '.join(sorted(found))}",
-                   "Check whether clients of the service depend on that", *where)
+def _finding(frontend: Frontend, found: set[str]) -> Finding:
+    if not found & {DROPPED, REJECTED}:
+        return TRAFFIC.finding(f"Connections to the {frontend.kind} are treated differently: "
+                               f"{', '.join(sorted(found))}")
+    finding = FIREWALL.finding(f"A firewall in iptables drops connections to the {frontend.kind}, which kube-proxy "
+                               "accepts before it in iptables mode")
+    if frontend.kind == _HEALTH_CHECK:
+        return finding._replace(fix="Accept packets to this port in the chain INPUT")
+    return finding
+
+
+def _check(switch: Switch) -> Iterator[Finding]:
+    for current in switch.context.rules():
+        family = current.tool.family
+        rules = RuleSet(family, current.dump.tables, Addresses.of_node(switch.node, family),
+                        lambda name: switch.node.all_sets().get(name))
+        yield from traffic_findings(rules, switch.cluster, switch.options, switch.services[family])
+
+
+CHECK = SwitchCheck(FIREWALL, (IPTABLES,), _check, needs_services=True)

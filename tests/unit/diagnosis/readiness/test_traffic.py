@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.traffic import traffic_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import read_cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.findings import Finding, Result
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.traffic import traffic_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
@@ -24,7 +24,7 @@ HEALTH_CHECK = "health check node port 30999"
 REPLIES = "replies"
 
 
-def check(filter_rules: str, **spec: object) -> list[Result]:
+def check(filter_rules: str, **spec: object) -> list[Finding]:
     """Return the findings for a service with a health check, on a node with these rules in the table filter."""
     version = PROXY_VERSIONS[NEWEST]
     cluster = read_cluster([
@@ -37,11 +37,12 @@ def check(filter_rules: str, **spec: object) -> list[Result]:
     return list(traffic_findings(rules, cluster, options, service_ports(cluster, options, "ipv4")))
 
 
-def names(found: Sequence[Result]) -> list[str]:
+def names(found: Sequence[Finding]) -> list[str]:
     """Return which connections the firewall drops, in a short form."""
-    assert all(isinstance(one, Finding) and one.kind == "firewall" for one in found)
-    return sorted(REPLIES if "replies" in one.text else f"{one.text.split(' to the ')[1].split(',')[0]} {one.port}"
-                  for one in found if isinstance(one, Finding))
+    assert all(one.severity != UNKNOWN and one.code == "firewall" for one in found)
+    return sorted(REPLIES if "replies" in one.evidence else f"{one.evidence.split(' to the ')[1].split(',')[0]} "
+                  f"{one.destination.port}"
+                  for one in found)
 
 
 def table(*rules: str, forward: str = "ACCEPT", incoming: str = "ACCEPT") -> str:
@@ -69,4 +70,4 @@ def test_a_firewall_that_kube_proxy_bypasses_only_in_iptables_mode(policy: str, 
 
 def test_rules_that_cannot_be_evaluated_are_reported() -> None:
     found = check(table(":loop - [0:0]", "-A FORWARD -j loop", "-A loop -j loop"))
-    assert [one.kind for one in found if not isinstance(one, Finding)] == ["firewall"]
+    assert [one.code for one in found if one.severity == UNKNOWN] == ["firewall"]

@@ -11,10 +11,22 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
+    Switch,
+    SwitchCheck,
+    at,
+    not_checked,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import packet_counters
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import with_defaults
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY, ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.findings import Finding, NotChecked
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import (
+    IPTABLES,
+    IPVS,
+    PRIMARY,
+    ProxyOptions,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
     family_of,
@@ -26,6 +38,15 @@ _LOOPBACK = "127.0.0.1"
 #: The beginnings of addresses that only hosts on the same link can use.
 _LINK_LOCAL = ("169.254.", "fe80:")
 
+NODE_PORT_ADDRESS = Code(
+    "node_port_address", WARNING, "without `nodePortAddresses`, only the addresses of the Node object accept node "
+    "ports, so virtual IPs stop", "Set nodePortAddresses in the configuration of kube-proxy: to [0.0.0.0/0, '::/0'] if "
+    "clients use other addresses, otherwise to [primary]")
+LOCALHOST_NODE_PORT = Code(
+    "localhost_node_port", WARNING, "from iptables mode: node ports stop answering on `127.0.0.1`, except with the "
+    "feature gate `KubeProxyNFTablesLocalhostNodePorts` of 1.37", "Let clients on the node use its primary address or "
+    "the cluster IP. Then set iptables.localhostNodePorts: false in the configuration of kube-proxy")
+
 
 def localhost_findings(ports: Sequence[ServicePort], options: ProxyOptions, family: str,
                        accepted: int | None) -> Iterator[Finding]:
@@ -36,10 +57,8 @@ def localhost_findings(ports: Sequence[ServicePort], options: ProxyOptions, fami
     if family != IPV4 or accepted == 0 or not options.serves_localhost(IPV4):
         return
     for port in _with_node_port(ports):
-        yield Finding(
-            "localhost_node_port", f"The node port no longer answers on {_LOOPBACK}",
-            "Let clients on the node use its primary address or the cluster IP. Then set iptables.localhostNodePorts: "
-            "false in the configuration of kube-proxy", port.name, port.key.protocol, port.node_port, (_LOOPBACK,))
+        yield at(LOCALHOST_NODE_PORT.finding(f"The node port no longer answers on {_LOOPBACK}"), port, port.node_port,
+                 [_LOOPBACK])
 
 
 def address_findings(ports: Sequence[ServicePort], options: ProxyOptions, family: str) -> Iterator[Finding]:
@@ -48,17 +67,15 @@ def address_findings(ports: Sequence[ServicePort], options: ProxyOptions, family
     lost = tuple(one for one in accepting_addresses(options, family)
                  if one not in after and not one.startswith(_LINK_LOCAL))
     for port in _with_node_port(ports) if lost else ():
-        yield Finding(
-            "node_port_address", "The node port answers only on the primary address of the node",
-            "Set nodePortAddresses in the configuration of kube-proxy: to [0.0.0.0/0, '::/0'] if clients use other "
-            "addresses, otherwise to [primary]", port.name, port.key.protocol, port.node_port, lost)
+        yield at(NODE_PORT_ADDRESS.finding("The node port answers only on the primary address of the node"), port,
+                 port.node_port, lost)
 
 
-def unknown_addresses(options: ProxyOptions) -> Iterator[NotChecked]:
+def unknown_addresses(options: ProxyOptions) -> Iterator[Finding]:
     """Yield a reason if the primary addresses of the node are needed, but unknown."""
     if not options.node_ips and PRIMARY in with_defaults(options).nodeport_addresses:
-        yield NotChecked("node_port_address", "the primary address of this node is unknown, because the cluster file "
-                         f"has no Node {options.node_name}")
+        yield not_checked(NODE_PORT_ADDRESS, "the primary address of this node is unknown, because the cluster file "
+                          f"has no Node {options.node_name}")
 
 
 def _with_node_port(ports: Sequence[ServicePort]) -> Iterator[ServicePort]:
@@ -69,3 +86,21 @@ def accepting_addresses(options: ProxyOptions, family: str) -> list[str]:
     """Return the addresses of this node that accept node ports, without loopback addresses."""
     found = options.nodeport_ips(family) if options.nodeport_networks(family) else options.local_addresses
     return [one for one in found if family_of(one) == family and not is_loopback(parse_address(one))]
+
+
+def _check_localhost(switch: Switch) -> Iterator[Finding]:
+    accepted = packet_counters(switch.node).get("localhost_nodeports_accepted")
+    for family, services in switch.services.items():
+        yield from localhost_findings(services.ports, switch.options, family, accepted)
+
+
+def _check_addresses(switch: Switch) -> Iterator[Finding]:
+    yield from unknown_addresses(switch.options)
+    for family, services in switch.services.items():
+        yield from address_findings(services.ports, switch.options, family)
+
+
+CHECKS = (
+    SwitchCheck(LOCALHOST_NODE_PORT, (IPTABLES,), _check_localhost, needs_services=True),
+    SwitchCheck(NODE_PORT_ADDRESS, (IPTABLES, IPVS), _check_addresses, needs_services=True),
+)

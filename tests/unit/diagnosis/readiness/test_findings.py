@@ -9,27 +9,31 @@ from collections.abc import Iterable, Sequence
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.nftables_mode import nftables_mode
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import RawValue
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import read_cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.findings import Finding, Result
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.ipvs import forwarding_findings
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.node_ports import (
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.all_checks import check_switch, merge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.calico import calico_mode
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.invalid_packets import invalid_packets
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.ipvs import forwarding_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.node_ports import (
     address_findings,
     localhost_findings,
     unknown_addresses,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.report import merge
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.readiness.requirements import (
-    calico_mode,
-    invalid_packets,
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import Switch
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.versions import (
     kernel_version,
     old_versions,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.nftables_mode import nftables_mode
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import RawValue
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import read_cluster
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from support.builders import NEWEST, service
 from support.saved_forms import pack_files
 
@@ -46,9 +50,9 @@ def ports(**port: Any) -> Sequence[ServicePort]:
     return read_cluster([one], PROXY_VERSIONS[NEWEST]).ports["ipv4"]
 
 
-def kinds(results: Iterable[Result]) -> list[tuple[str, bool]]:
+def kinds(results: Iterable[Finding]) -> list[tuple[str, bool]]:
     """Return the kind of each result, and whether it is a finding. Otherwise, it was not checked."""
-    return [(one.kind, isinstance(one, Finding)) for one in results]
+    return [(one.code, one.severity != UNKNOWN) for one in results]
 
 
 # --- node ports ---
@@ -66,8 +70,8 @@ def kinds(results: Iterable[Result]) -> list[tuple[str, bool]]:
 ])
 def test_addresses_that_no_longer_accept_node_ports(family: str, given: dict[str, Any], lost: list[str]) -> None:
     found = list(address_findings(ports(), options(**given), family))
-    assert [list(one.addresses) for one in found] == ([lost] if lost else [])
-    assert all((one.service, one.protocol, one.port) == ("default/web:http", "tcp", 30080) for one in found)
+    assert [list(one.destination.addresses) for one in found] == ([lost] if lost else [])
+    assert all((*one.subject, *one.destination[:2]) == ("default/web:http", "tcp", 30080) for one in found)
 
 
 def test_a_service_without_node_port_has_no_finding() -> None:
@@ -81,7 +85,7 @@ def test_a_service_without_node_port_has_no_finding() -> None:
     ("ipv4", {"nodeport_addresses": ["127.0.0.0/8"]}, None, 1)])
 def test_node_ports_on_localhost(family: str, given: dict[str, Any], accepted: int | None, expected: int) -> None:
     found = list(localhost_findings(ports(), options(**given), family, accepted))
-    assert [one.addresses for one in found] == [("127.0.0.1",)] * expected
+    assert [one.destination.addresses for one in found] == [("127.0.0.1",)] * expected
 
 
 def test_the_primary_address_must_be_known() -> None:
@@ -92,7 +96,7 @@ def test_the_primary_address_must_be_known() -> None:
 
 def test_findings_of_both_families_are_merged() -> None:
     found = merge([*address_findings(ports(), options(), "ipv4"), *address_findings(ports(), options(), "ipv6")])
-    assert [one.addresses for one in found] == [("192.0.2.12", "2001:db8::12")]
+    assert [one.destination.addresses for one in found] == [("192.0.2.12", "2001:db8::12")]
 
 
 # --- the node ---
@@ -101,7 +105,7 @@ def test_findings_of_both_families_are_merged() -> None:
     ("5.10.0-28-amd64", (1, 0, 6), ["kernel_version"]), ("5.13.0", (1, 0, 1), []), ("6.1.0-18-amd64", (), []),
     ("6.1.0", (0, 9, 8), ["nft_version"]), ("4.18.0-553.el8", (1, 0, 0), ["kernel_version", "nft_version"])])
 def test_old_versions(kernel: str, nft: tuple[int, ...], expected: list[str]) -> None:
-    assert [one.kind for one in old_versions(kernel_version(kernel), nft)] == expected
+    assert [one.code for one in old_versions(kernel_version(kernel), nft)] == expected
 
 
 @pytest.mark.parametrize(("kernel", "liberal", "counters", "expected"), [
@@ -140,4 +144,12 @@ def test_the_advice_for_calico_names_what_decides(kind, environment, advice):
     [found] = calico_mode(*nftables_mode(state, [{
         "apiVersion": "crd.projectcalico.org/v1", "kind": "ClusterInformation", "metadata": {"name": "default"},
         "spec": {"clusterType": kind, "calicoVersion": "v3.31.0"}}], "node1"))
-    assert advice in found.action
+    assert advice in found.fix
+
+
+def test_a_check_that_fails_leaves_the_findings_of_the_others():
+    """The rules of this state cannot be read."""
+    params = ProxyParams.from_some({"mode": "iptables", "layout": "1.30", "allow_empty": True}, check_mode=True)
+    context = RunContext(params, KUBE_NAT_CHAINS.tables, NodeState())
+    found = kinds(check_switch(Switch(params, [service()], context, [])))
+    assert {("firewall", False), ("kube_proxy_version", True)} <= set(found)

@@ -1,0 +1,57 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds sets that crash the nft in the image of kube-proxy."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from contextlib import suppress
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
+    Switch,
+    SwitchCheck,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy, last_sync
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import (
+    IPTABLES,
+    IPVS,
+    NFTABLES,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import ToolError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import tables_of_newer_nft
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
+    PROXY_PROGRAMS,
+    process_in_container,
+)
+
+NFT_CRASH = Code(
+    "nft_crash", WARNING, "nft 1.1.2 or later has written a set, in any table, that crashes the nft 1.0.6 in "
+    "kube-proxy's image. kube-proxy then writes no rule",
+    "Declare these sets with typeof instead of type, or use an image of kube-proxy with nft 1.0.6.1, 1.1.2 or later")
+
+
+def _check(switch: Switch) -> Iterator[Finding]:
+    """Yield a finding for tables that crash the nft of kube-proxy, unless its container has one that reads them."""
+    node = switch.node
+    tables, programs = tables_of_newer_nft(), node.programs(PROXY_PROGRAMS)
+    pid, running = process_in_container(programs), ask_proxy(node)
+    own = [one for one in tables if one.endswith(f" {TABLE}")]
+    with suppress(ToolError):
+        if tables and pid:
+            run_tool(["nsenter", f"--target={pid}", "--mount", "--", "nft", "--terse", "list", "sets"])
+            return
+    text = "The nft 1.0.6 in kube-proxy's image crashes and writes no rule, because nft 1.1.2 or later has written "
+    if own and not (running and running.mode == NFTABLES and last_sync(node)):
+        yield NFT_CRASH.finding(f"{text}the table {TABLE}")._replace(
+            fix="Drain the node and run metal.nodenet.remove before kube-proxy starts, or use an image with nft "
+                "1.0.6.1, 1.1.2 or later")
+    if len(tables) > len(own):
+        yield NFT_CRASH.finding(f"{text}sets in {one_line(', '.join(one for one in tables if one not in own))}")
+
+
+CHECK = SwitchCheck(NFT_CRASH, (IPTABLES, IPVS, NFTABLES), _check)
