@@ -225,7 +225,7 @@
 - what: The role node does not save the configuration of services
   scenario: node
   file: roles/kube_nat/defaults/node.yml
-  old: 'kube_nat_remember: "{{ node_remember }}"'
+  old: "kube_nat_remember: null"
   new: "kube_nat_remember: false"
 - what: A rollback does not restore the rules
   scenario: node

@@ -8,27 +8,6 @@
 # Variables: those of verify.yml that concern the audit of running nodes, and
 #
 #   nodenet_archive  the path of the archive (default: collected.tar.gz in nodenet_dir)
-- name: Read the cluster
-  hosts: "{{ fleet_hosts }}"
-  strategy: linear
-  gather_facts: false
-  any_errors_fatal: true
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
-  vars:
-    fleet_ignore_plan: true
-    fleet_reads_only: true
-    fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 }}"
-  tasks:
-    - name: Remove the report of the last run
-      ansible.builtin.import_tasks: tasks/begin_report.yml
-      vars:
-        fleet_audit: true
-
-    - name: Read the cluster
-      ansible.builtin.import_tasks: tasks/read_cluster.yml
-
 - name: Audit all nodes
   hosts: "{{ fleet_hosts }}"
   strategy: linear
@@ -40,9 +19,13 @@
   vars:
     fleet_ignore_plan: true
     fleet_reads_only: true
+    fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 }}"
     fleet_audit: true
     fleet_dest: "{{ fleet_dir }}"
   tasks:
+    - name: Read the cluster
+      ansible.builtin.import_tasks: tasks/read_cluster.yml
+
     - name: Audit the node
       block:
         - name: Compare the node with the cluster
@@ -65,6 +48,7 @@
         dest: "{{ nodenet_archive | default(fleet_dir ~ '/collected.tar.gz') | expanduser | realpath }}"
       run_once: true
       register: fleet_archive
+      changed_when: false
 
     - name: Fail if a node could not be read
       ansible.builtin.fail:

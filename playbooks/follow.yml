@@ -24,6 +24,11 @@
   vars:
     fleet_api: "{{ nodenet_cluster_api | default(nodenet_inventory_cluster.api | default({})) or {} }}"
   tasks:
+    - name: Check the variables
+      metal.nodenet.change_step:
+        step: check_variables
+      run_once: true
+
     - name: Select the cluster and the defaults
       ansible.builtin.set_fact:
         fleet_kubeconfig: >-

@@ -15,5 +15,10 @@
   vars_files:
     - vars/hosts.yml
   tasks:
+    - name: Check the variables
+      metal.nodenet.change_step:
+        step: check_variables
+      run_once: true
+
     - name: Remove the virtual servers, interface, chains and sets of kube-proxy
       metal.nodenet.ipvs_cleanup:

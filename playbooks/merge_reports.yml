@@ -18,11 +18,16 @@
   vars_files:
     - vars/fleet.yml
   vars:
-    fleet_audit: true
     fleet_files: "{{ [nodenet_reports | default([])] | flatten | map('expanduser') | map('realpath') | list }}"
   tasks:
     - name: Remove the report of the last run
-      ansible.builtin.import_tasks: tasks/begin_report.yml
+      metal.nodenet.plan_report:
+        begin: true
+        audit: true
+        hosts: "{{ ansible_play_hosts_all }}"
+        dest: "{{ fleet_dir }}"
+        keep: "{{ fleet_files }}"
+      run_once: true
 
     - name: Merge the results
       metal.nodenet.plan_report:

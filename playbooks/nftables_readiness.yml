@@ -7,26 +7,6 @@
 #
 # Variables: nodenet_hosts, nodenet_dir, those of plan.yml that name the source of the cluster, node_name and
 # node_state_dir.
-- name: Read the cluster
-  hosts: "{{ fleet_hosts }}"
-  strategy: linear
-  gather_facts: false
-  any_errors_fatal: true
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
-  vars:
-    fleet_ignore_plan: true
-    fleet_reads_only: true
-  tasks:
-    - name: Remove the report of the last run
-      ansible.builtin.import_tasks: tasks/begin_report.yml
-      vars:
-        fleet_readiness: true
-
-    - name: Read the cluster
-      ansible.builtin.import_tasks: tasks/read_cluster.yml
-
 - name: Compare both modes on all nodes
   hosts: "{{ fleet_hosts }}"
   strategy: linear
@@ -41,11 +21,17 @@
     fleet_readiness: true
     fleet_dest: "{{ fleet_dir }}"
   tasks:
+    - name: Read the cluster
+      ansible.builtin.import_tasks: tasks/read_cluster.yml
+
     - name: Compare both modes
       metal.nodenet.nftables_readiness:
         cluster: "{{ node_cluster }}"
-        node_name: "{{ node_name | default(omit, true) }}"
-        state_dir: "{{ fleet_state_dir }}"
+      vars:
+        nodenet_task_options:
+          cluster: node_cluster
+          node_name: node_name
+          state_dir: node_state_dir
 
     - name: Report
       ansible.builtin.import_tasks: tasks/report.yml

@@ -30,21 +30,6 @@
 #   nodenet_fail_on                   if this list has the entry changes, fail if a node would change. See docs/ci.md
 #   nodenet_dir                       directory on the controller for snapshots and plans (default .nodenet, beside the
 #                                     inventory)
-- name: Read the cluster
-  hosts: "{{ fleet_hosts }}"
-  strategy: linear
-  gather_facts: false
-  any_errors_fatal: true
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
-  tasks:
-    - name: Remove the report of the last run
-      ansible.builtin.import_tasks: tasks/begin_report.yml
-
-    - name: Read the cluster
-      ansible.builtin.import_tasks: tasks/read_cluster.yml
-
 - name: Plan the changes of all nodes
   hosts: "{{ fleet_hosts }}"
   strategy: linear
@@ -54,22 +39,19 @@
     - vars/hosts.yml
     - vars/fleet.yml
   vars:
-    fleet_ignore_plan: true
     fleet_options:
       show_effects: true
       review: "{{ fleet_current_endpoints }}"
     fleet_dest: "{{ fleet_dir }}"
   tasks:
+    - name: Read the cluster
+      ansible.builtin.import_tasks: tasks/read_cluster.yml
+
     - name: Run the modules in check mode
       ansible.builtin.import_tasks: tasks/check_node.yml
 
     - name: Report
       ansible.builtin.import_tasks: tasks/report.yml
-
-    - name: Show where the plan is
-      ansible.builtin.debug:
-        msg: "Review {{ fleet_report.html }}, then pass {{ fleet_report.plan_json }} to apply.yml as nodenet_plan"
-      run_once: true
 
     - name: Fail if a node could not be planned, or if changes are not accepted
       ansible.builtin.fail:

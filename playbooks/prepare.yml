@@ -13,9 +13,10 @@
   vars_files:
     - vars/hosts.yml
   tasks:
-    - name: Warn about misspelled variables
+    - name: Check the variables
       metal.nodenet.change_step:
         step: check_variables
+      any_errors_fatal: true
 
     - name: Install packages, load the kernel module and set sysctls
       ansible.builtin.include_role:

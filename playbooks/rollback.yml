@@ -26,7 +26,9 @@
     - name: Read the runs of the node
       metal.nodenet.commit_guard:
         state: gathered
-        state_dir: "{{ fleet_state_dir }}"
+      vars:
+        nodenet_task_options:
+          state_dir: node_state_dir
       register: fleet_status
 
     - name: Select the run

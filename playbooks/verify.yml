@@ -26,28 +26,6 @@
 #
 # The options of kube-proxy and Felix are detected. To override one, set its variable of the role metal.nodenet.node,
 # such as kube_nat_masquerade_all. The variables of plan.yml that select and check objects apply here too.
-- name: Read the cluster
-  hosts: "{{ fleet_hosts }}"
-  strategy: linear
-  gather_facts: false
-  any_errors_fatal: true
-  vars_files:
-    - vars/hosts.yml
-    - vars/fleet.yml
-  vars:
-    fleet_ignore_plan: true
-    fleet_reads_only: true
-    fleet_of_saves: "{{ nodenet_saves | default('') is truthy }}"
-    fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 and not fleet_of_saves }}"
-  tasks:
-    - name: Remove the report of the last run
-      ansible.builtin.import_tasks: tasks/begin_report.yml
-      vars:
-        fleet_audit: true
-
-    - name: Read the cluster
-      ansible.builtin.import_tasks: tasks/read_cluster.yml
-
 - name: Audit all nodes
   hosts: "{{ fleet_hosts }}"
   strategy: linear
@@ -59,9 +37,15 @@
   vars:
     fleet_ignore_plan: true
     fleet_reads_only: true
+    fleet_of_saves: "{{ nodenet_saves | default('') is truthy }}"
+    fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 and not fleet_of_saves }}"
     fleet_audit: true
+    fleet_publishes: true
     fleet_dest: "{{ fleet_dir }}"
   tasks:
+    - name: Read the cluster
+      ansible.builtin.import_tasks: tasks/read_cluster.yml
+
     - name: Audit the node
       block:
         - name: Compare the node with the cluster
@@ -75,12 +59,6 @@
 
     - name: Report
       ansible.builtin.import_tasks: tasks/report.yml
-
-    - name: Publish the result of this slice
-      ansible.builtin.set_stats:
-        data: "{{ fleet_report.stats }}"
-        aggregate: false
-      run_once: true
 
     - name: Fail if a node differs or could not be checked
       ansible.builtin.import_tasks: tasks/fail_audit.yml

@@ -6,7 +6,10 @@
     state: armed
     run_id: "{{ fleet_run_id }}"
     timeout: "{{ fleet_guard_timeout }}"
-    state_dir: "{{ fleet_state_dir }}"
+  vars:
+    nodenet_task_options:
+      timeout: nodenet_commit_confirm_timeout
+      state_dir: node_state_dir
   register: fleet_guard
   when: fleet_commit_confirm
 

@@ -1,7 +1,7 @@
 ---
 # Reads the cluster. Fails if it is not as planned.
 - name: Save a snapshot
-  ansible.builtin.import_tasks: snapshot.yml
+  ansible.builtin.import_tasks: read_cluster.yml
 
 - name: Check the input
   metal.nodenet.change_step:

@@ -1,11 +1,14 @@
 ---
-# Reads the cluster's objects once for all nodes, and saves them as a snapshot on the controller.
-
-- name: Save a snapshot
-  ansible.builtin.import_tasks: snapshot.yml
-
-- name: Show the snapshot
-  ansible.builtin.debug:
-    msg: "{{ fleet_snapshot.services }} services, sha256 {{ fleet_snapshot.sha256 }}: {{ fleet_snapshot.path }}"
+# Reads the cluster's objects once for all nodes, and saves them as a snapshot on the controller. In a play with
+# fleet_dest, it first removes the report of the last run there. fleet_audit and fleet_readiness select the report.
+- name: Read the cluster
+  nodenet_read_cluster:
   run_once: true
-  when: fleet_has_source
+  register: fleet_snapshot
+
+# With run_once, this sets the variable of all nodes.
+- name: Use the snapshot as the input of all nodes
+  ansible.builtin.set_fact:
+    node_cluster: "{{ fleet_snapshot.path }}"
+  run_once: true
+  when: fleet_snapshot.path is defined

@@ -1,12 +1,12 @@
 ---
 # Prints one table for all nodes.
 - name: Summarise the results of all nodes
-  metal.nodenet.plan_report:
+  nodenet_summarise:
     results_dir: "{{ nodenet_results_dir }}"
     hosts: "{{ ansible_play_hosts_all }}"
     error_variable: fleet_error
-    dest: "{{ fleet_dest | default(omit) }}"
-    snapshot: "{{ fleet_snapshot if fleet_has_source else {} }}"
+    dest: "{{ fleet_dest }}"
+    snapshot: "{{ fleet_snapshot }}"
     audit: "{{ fleet_audit | default(false) }}"
     ignore: "{{ nodenet_ignore | default(omit) }}"
     fail_on: "{{ nodenet_fail_on | default(omit) }}"

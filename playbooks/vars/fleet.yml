@@ -12,16 +12,16 @@ fleet_source_variables:
   api: "{{ nodenet_cluster_api | default(none) }}"
   select: "{{ nodenet_select | default(none) }}"
   inventory: "{{ nodenet_inventory_cluster | default(none) }}"
-  plan: "{{ fleet_plan_file if fleet_by_plan and nodenet_planned_input | default(false) | bool else none }}"
+  plan: "{{ fleet_input_plan }}"
   snapshots: "{{ fleet_dir }}/snapshots"
   # Only playbooks that change nothing guess the cluster of a kubespray inventory.
   groups: "{{ groups if fleet_reads_only | default(false) and not fleet_own_input else none }}"
   inventory_dir: "{{ inventory_dir | default(none) }}"
+fleet_input_plan: "{{ fleet_plan_file if fleet_by_plan and nodenet_planned_input | default(false) | bool else none }}"
 fleet_own_input: >-
   {{ fleet_snapshot.path is not defined and
      node_cluster | default(kube_nat_cluster) | default(calico_nat_cluster) | default(kube_nat_services) is defined }}
-fleet_has_source: "{{ fleet_source | length > 0 }}"
-# plan.yml and verify.yml set fleet_ignore_plan, because nodenet_plan may be set in the inventory.
+# Audits set fleet_ignore_plan, because nodenet_plan may be set in the inventory.
 fleet_by_plan: "{{ not fleet_ignore_plan | default(false) and nodenet_plan | default('') | length > 0 }}"
 fleet_current_endpoints: "{{ nodenet_current_endpoints | default(false) | bool }}"
 # What apply.yml adds to the options of the modules while it determines the changes.

@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import doc
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes, runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import rollback_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.enforce import EnforcedPlan
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import ignored_pattern
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import probe_steps
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import read_context
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
@@ -47,7 +48,7 @@ class ActionModule(ActionBase):
         warn_about_unknown(self._variables.raw)
         step = self.validate_argument_spec(argument_spec=_ARGUMENTS)[1]["step"]
         steps: dict[str, Callable[[], dict[str, Any]]] = {
-            "check_variables": dict, "start": self._start, "start_apply": self._start_apply,
+            "check_variables": self._check_variables, "start": self._start, "start_apply": self._start_apply,
             "check_input": self._check_input, "check_nodes": self._check_nodes, "decide": self._decide,
             "applied": self._applied, "select_run": self._select_run, "rolled_back": self._rolled_back,
             "removed": self._completed, "connect": self._connect}
@@ -66,7 +67,16 @@ class ActionModule(ActionBase):
         write_private(path, json.dumps(options["kubeconfig"], default=str).encode())
         return {"options": {**options, "kubeconfig": path}}
 
+    def _check_variables(self) -> dict[str, Any]:
+        """Stop a run that would change hosts which the user has tried to leave out."""
+        if self._value("inventory_hostname") == self._value("ansible_play_hosts_all")[0]:
+            problem = ignored_pattern(self._variables, self._task)
+            if problem:
+                raise ValueError(f"{problem}. No node was changed")
+        return {}
+
     def _start(self) -> dict[str, Any]:
+        self._check_variables()
         batch, hosts = self._value("ansible_play_batch"), self._value("ansible_play_hosts_all")
         show(f"{compact_hosts(batch)}: {len(batch)} of {len(hosts)} nodes")
         return {"hosts": list(hosts) if hosts[0] in batch else []}

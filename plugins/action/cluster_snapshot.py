@@ -45,7 +45,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import Guards, SnapshotFolder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 
 _SOURCES = ("file", "objects", "api")
@@ -69,13 +68,12 @@ class ActionModule(ActionBase):
             required_one_of=[_SOURCES])
         # Ansible's strings and lists are subclasses, which jmespath and the Kubernetes client do not accept.
         options = json.loads(json.dumps(arguments, default=str))
-        name_variables = naming_variables(self._task, task_vars or {})
         try:
             with no_garbage_collection():
                 return self._create_snapshot(options)
         except (ClusterFileError, ObjectError) as error:
             # Do not log the cause, which can contain secrets.
-            raise AnsibleActionFail(name_variables(str(error))) from None
+            raise AnsibleActionFail(str(error)) from None
 
     def _create_snapshot(self, options: dict[str, Any]) -> dict[str, Any]:
         max_loss = options["max_service_loss_percent"]

@@ -14,7 +14,8 @@ from ansible.plugins.action import ActionBase
 from ansible.plugins.connection import ConnectionBase
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module, send_agent
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables, rewrite_messages
+from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables, task_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 
 
@@ -31,7 +32,9 @@ class ActionModule(ActionBase):
 
     def _run_module(self, task_vars: dict[str, Any] | None) -> dict[str, Any]:
         super().run(None, task_vars)
-        arguments = dict(self._task.args)
+        module = self._task.action.rpartition(".")[2]
+        options = task_options(module, self._task.args, Variables.of_task(self, task_vars))
+        arguments = options.values
         state = arguments.get("state") or "present"  # the default of node_agent; commit_guard has none
         try:
             if state == "confirmed" and not self._task.check_mode:
@@ -43,7 +46,7 @@ class ActionModule(ActionBase):
             result = execute_module(self, arguments, task_vars)
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
-        return rewrite_messages(result, naming_variables(self._task, task_vars or {}))
+        return rewrite_messages(result, options.name_variables)
 
     def _reconnect(self) -> None:
         """Close the connection: only a new one proves that the node can still be reached after the change."""

@@ -31,11 +31,13 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.progress imp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question, look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_node_name
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import print_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
 
 _SOURCES = ("file", "objects", "api")
+#: The variables that explain.yml passes to options.
+_VARIABLES = {option: f"nodenet_{option}" for option in ("frontend", "via", "connect", "max_nodes", "saves")}
 
 
 class ActionModule(ActionBase):
@@ -58,7 +60,7 @@ class ActionModule(ActionBase):
                 progress.save()
         except (NetfilterError, ValueError, OSError) as error:
             # Do not log the cause, which can contain secrets.
-            raise AnsibleActionFail(naming_variables(self._task, self._variables)(str(error))) from None
+            raise AnsibleActionFail(replacing_options(_VARIABLES)(str(error))) from None
         return {"changed": False, **result}
 
     def _start(self, options: dict[str, Any]) -> Progress:

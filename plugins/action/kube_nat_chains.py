@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 import ansible.constants as C
-from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
+from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
@@ -16,61 +16,31 @@ from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, CACHE_SUFFIX
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.imposed import imposed_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import with_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
+from ansible_collections.metal.nodenet.plugins.plugin_utils.module_task import run_task
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import naming_variables, rewrite_messages
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.diff import with_explained_diff
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder, without_index
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Options, Variables
 
 display = Display()
 
 
 class ActionModule(ActionBase):
-    """Send the objects of the cluster to the node, run the module there, and record its result on the controller."""
+    """Send the objects of the cluster to the node, and run the module there."""
 
     TRANSFERS_FILES = True
     _requires_connection = True
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
-        variables = task_vars or {}
-        warn_about_unknown(variables)
-        recorder = self._recorder(variables)
-        if recorder is None:
-            return with_explained_diff(without_index(failing_if_lost(lambda: self._run_module(variables), variables)))
-        if not boolean(self._variable(variables, "nodenet_results_only"), strict=False):
-            result = self._run_module(variables)
-            recorder.write(result)
-            return without_index(result)
-        try:
-            result = self._run_module(variables)
-        except AnsibleConnectionFailure as error:
-            result = {"failed": True, "msg": f"{UNREACHABLE}: {error.message}", "unreachable": True}
-        except AnsibleError as error:
-            result = {"failed": True, "msg": error.message}
-        recorder.write(result)
-        # The task of a host that failed is shown as skipped. The report shows the error. Check mode changes nothing.
-        return {
-            "changed": bool(result.get("changed")) and not self._task.check_mode,
-            "skipped": bool(result.get("failed")),
-            "unreachable_node": "unreachable" in result,
-        }
+        variables = Variables.of_task(self, task_vars)
+        return run_task(self._task, variables, lambda options: self._run_module(options, task_vars or {}))
 
-    def _run_module(self, variables: dict[str, Any]) -> dict[str, Any]:
-        arguments = dict(self._task.args)
-        module, wanted = self._task.action.rpartition(".")[2], self._variable(variables, "fleet_options") or {}
-        name_variables = naming_variables(
-            self._task, variables, {"refuse": "nodenet_refuse"} if wanted and not arguments.get("refuse") else None)
-        arguments.update(imposed_options(module, arguments, lambda name: self._variable(variables, name),
-                                         self._task.get_variable_manager().extra_vars,
-                                         lambda text: display.warning(name_variables(text))))
+    def _run_module(self, options: Options, variables: dict[str, Any]) -> dict[str, Any]:
+        arguments, name_variables = dict(options.values), options.name_variables
         source: ReducedFile | None = None
         try:
             # This creates a temporary directory on the node, so it fails if the node is unreachable.
@@ -80,8 +50,6 @@ class ActionModule(ActionBase):
             result = execute_module(self, arguments, variables)
             if source and result.get("traffic"):
                 name_endpoints(result["traffic"], source.pod_names)
-            if wanted.get("review") and not result.get("failed"):
-                result = with_options(module, arguments, result)
             warnings = result.pop(WARNINGS, None)
             if warnings:
                 result["warnings"] = [*(result.get("warnings") or ()), *warnings]
@@ -91,7 +59,7 @@ class ActionModule(ActionBase):
             self._remove_tmp_path(self._connection._shell.tmpdir)
         if "cluster_sha256" in arguments:
             # Messages name the user's files, not the copy on the node.
-            given, sent = ", ".join(map(str, check_type_list(self._task.args["cluster"]))), arguments["cluster"][0]
+            given, sent = ", ".join(map(str, check_type_list(options.values["cluster"]))), arguments["cluster"][0]
             return rewrite_messages(result, lambda text: name_variables(text.replace(sent, given)))
         return rewrite_messages(result, name_variables)
 
@@ -109,12 +77,3 @@ class ActionModule(ActionBase):
         display.vv(f"nodenet: {file_name} {'is there' if cached else 'was sent'}")
         arguments.update(cluster=[path], remote_src=True, cluster_sha256=source.sha256)
         return source
-
-    def _recorder(self, variables: dict[str, Any]) -> Recorder | None:
-        folder = self._variable(variables, "nodenet_results_dir")
-        if not folder:
-            return None
-        return Recorder(str(folder), str(variables["inventory_hostname"]), self._task.action.rpartition(".")[2])
-
-    def _variable(self, variables: dict[str, Any], name: str) -> Any:
-        return self._templar.template(variables[name]) if name in variables else None

@@ -3,9 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Replaces the names of options in messages by those of the variables that the user set.
 
-A module only knows its options. Where a role or a playbook passes a variable to an option, the name of the variable
-ends with that of the option: ``kube_nat_detect_local`` for ``detect_local``. Where it passes ``NAME.option``, the
-dictionary ``NAME_variables`` has the variable.
+A module only knows its options. ``settings.py`` knows the variable of each.
 """
 
 from __future__ import annotations
@@ -15,22 +13,8 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any
 
-#: How often a variable can get its value from another variable.
-_MAX_STEPS = 4
 #: The parts of a module's result that contain messages.
 _MESSAGES = ("msg", "warnings", "exception", "not_compared")
-
-
-def naming_variables(task: Any, variables: Mapping[str, Any],
-                     known: Mapping[str, str] | None = None) -> Callable[[str], str]:
-    """Return a function that names variables instead of options in a message.
-
-    ``task``: Ansible's object. ``known``: the variables of options whose values do not come from the task.
-    """
-    arguments = (task.get_ds() or {}).get(task.action)
-    names = {option: _variable_of(option, value, variables)
-             for option, value in (arguments.items() if isinstance(arguments, dict) else ())}
-    return replacing_options({**names, **(known or {})})
 
 
 def replacing_options(names: Mapping[str, str]) -> Callable[[str], str]:
@@ -45,21 +29,6 @@ def replacing_options(names: Mapping[str, str]) -> Callable[[str], str]:
                         rf"|(?:^|(?<=\b[Ss]et ))(?:{words})(?=: |\[|\.\w| to )"
                         rf"|(?:(?<=argument ')|(?<=value of ))(?:{words})\b")
     return lambda text: option.sub(lambda found: names[found[0]], text)
-
-
-def _variable_of(option: str, value: Any, variables: Mapping[str, Any]) -> str:
-    """Return the variable in a template whose name ends with that of the option; the option if there is none."""
-    name = option
-    source = re.match(rf"\{{\{{ (\w+)\.{re.escape(option)}\b", value) if isinstance(value, str) else None
-    if source:
-        value = variables.get(f"{source[1]}_variables", {}).get(option, value)
-    for _step in range(_MAX_STEPS):
-        found = re.search(rf"(?<![\w.'\"])(?:[a-z]\w*_)?{re.escape(option)}\b", value) if (
-            isinstance(value, str) and "{{" in value) else None
-        if not found:
-            break
-        name, value = found[0], variables.get(found[0])
-    return name
 
 
 def rewrite_messages(result: dict[str, Any], change: Callable[[str], str]) -> dict[str, Any]:

@@ -46,6 +46,11 @@ _OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
 #: Options for which an empty value is no value.
 _NOT_EMPTY = ("cluster", "families", "node_name", "node_addresses", "allowed_external_ips", "saves", "addresses",
               "guard")
+#: The variables of the playbooks by option of ``cluster_snapshot``: those that select the source, and the others.
+_SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
+                     "select": "nodenet_select"}
+SNAPSHOT_VARIABLES = {option: f"nodenet_{option}" for option in (
+    "allow_empty", "max_service_loss_percent", "service_cidrs", "node_networks", "overlaps")}
 
 
 class Variables:
@@ -105,17 +110,26 @@ def task_options(module: str, arguments: Mapping[str, Any], variables: Variables
             _warn_about_state_dirs(module, variables)
         _add_playbook_options(module, options, variables.get("fleet_options") or {})
     else:
-        given = named_options(variables.get("nodenet_task_options") or {}, variables)
+        given = _named_options(variables.get("nodenet_task_options") or {}, variables)
         options = Options({**arguments, **given.values}, given.variables)
     if module in (*ARGUMENTS, "nftables_readiness"):
         options.values.update(kubespray_options(options.values, variables.get))
     return options
 
 
-def named_options(names: Mapping[str, str], variables: Variables) -> Options:
-    """Return the options whose variables are set. ``names``: the variable of each option."""
-    values = {option: _read(variables, name, is_optional=True) for option, name in names.items()}
-    return Options(_with_a_value(values), dict(names))
+def snapshot_options(variables: Variables) -> Options | None:
+    """Return the options of ``cluster_snapshot`` in a playbook; None if no variable names a source."""
+    source = variables.get("fleet_source")
+    if not source:
+        return None
+    values = {**source, "dest": f"{variables.get('fleet_dir')}/snapshots", "audit": variables.is_on("fleet_reads_only"),
+              "record_changes": variables.is_on("fleet_record_changes"),
+              "floating_ips": _read(variables, "calico_nat_floating_ip_enabled", is_optional=True) or False}
+    if variables.is_on("fleet_of_saves"):
+        # A support bundle may lack objects. It must not become the state that the next apply is compared with.
+        values.update(dest=f"{values['dest']}-of-saves", allow_empty=True, max_service_loss_percent=100)
+    given = _named_options(SNAPSHOT_VARIABLES, variables)
+    return Options({**values, **given.values}, {**_SOURCE_VARIABLES, **given.variables})
 
 
 def audit_options(module: str, variables: Variables) -> Options:
@@ -144,6 +158,11 @@ def role_variables(module: str) -> dict[str, list[str]]:
             if option not in _INTERNAL}
 
 
+def _named_options(names: Mapping[str, str], variables: Variables) -> Options:
+    values = {option: _read(variables, name, is_optional=True) for option, name in names.items()}
+    return Options(_with_a_value(values), dict(names))
+
+
 def _role_names(module: str, option: str) -> list[str]:
     own = f"{prefix_of(module)}_{option}"
     if module == KUBE_PROXY or option not in _CALICO_OPTIONS:
@@ -164,7 +183,7 @@ def _role_options(module: str, variables: Variables, is_node: bool, without: Col
                      NODE_VARIABLES[option]]
         name, value = _first_set(names, variables, ARGUMENTS[module]["argument_spec"][option].get("default") is None)
         if name == "node_labels":
-            zone = variables.get("node_zone")
+            zone = _read(variables, "node_zone", is_optional=True)
             name, value = ("node_zone", {ZONE_LABEL: zone}) if zone else (name, value or None)
         elif name.endswith("_expect_plans"):
             value = _plan_of(module, name, value)
@@ -178,19 +197,19 @@ def _role_options(module: str, variables: Variables, is_node: bool, without: Col
 
 
 def _first_set(names: Iterable[str], variables: Variables, is_optional: bool) -> tuple[str, Any]:
-    """Return the first variable that is set, and its value; otherwise the last one, and None.
-
-    Null is the value "not set" of an option without a default. For the other options, it selects the next variable.
-    """
+    """Return the first variable that has a value, and the value; otherwise the last variable, and None."""
     for name in names:
         value = _read(variables, name, is_optional)
-        if value is not None or (is_optional and name in variables.raw and variables.is_defined(name)):
+        if value is not None:
             break
     return name, value
 
 
 def _read(variables: Variables, name: str, is_optional: bool) -> Any:
-    """Return the value of an option's variable. Raises ``AnsibleActionFail``."""
+    """Return the value of an option's variable. Raises ``AnsibleActionFail``.
+
+    ``is_optional``: the option has no default, so the value may be a variable that only some hosts have.
+    """
     try:
         return variables.get(name)
     except AnsibleError as error:

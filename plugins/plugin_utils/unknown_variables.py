@@ -5,30 +5,42 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterable, Iterator
 from difflib import get_close_matches
 from pathlib import Path
 
+from ansible.module_utils.common.yaml import yaml_load
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import CALICO_MODULES, prefix_of, role_variables
 
-_TOP = Path(__file__).resolve().parents[2]
+_ROLES = Path(__file__).resolve().parents[2] / "roles"
 #: Prefixes that only this collection uses. Other roles may use the remaining ones, so their names must be more similar.
 _OWN = ("nodenet_", "kube_nat_", "calico_nat_")
 _PREFIXES = (*_OWN, "node_", "prerequisites_", "persistence_", "follow_")
 _OWN_SIMILARITY, _SIMILARITY = 0.7, 0.82
+#: The variables that users set for the playbooks.
+PLAYBOOK_VARIABLES = frozenset(f"nodenet_{name}" for name in (
+    "allow_empty", "archive", "cluster_api", "cluster_file", "cluster_objects", "commit_confirm",
+    "commit_confirm_timeout", "connect", "current_endpoints", "dir", "fail_on", "follow_floating_ips", "frontend",
+    "hosts", "ignore", "max_nodes", "max_service_loss_percent", "node_networks", "overlaps", "plan", "planned_input",
+    "probe_tasks", "probes", "recheck_delay", "refuse", "reports", "rollback_run", "saves", "select", "serial",
+    "service_cidrs", "slice", "via"))
+#: Variables that the collection sets itself, and that resemble one for users.
+_INTERNAL = {"nodenet_probe", "persistence_healers", *(f"{prefix_of(module)}_result" for module in MODULE_ORDER)}
 
 
-def _names(pattern: str, *files: str) -> set[str]:
-    return {name for one in files for path in _TOP.glob(one)
-            for name in re.findall(pattern, path.read_text(encoding="utf-8")) if name.startswith(_PREFIXES)}
+def _documented(role: str) -> Iterator[str]:
+    specs = yaml_load((_ROLES / role / "meta/argument_specs.yml").read_text(encoding="utf-8"))["argument_specs"]
+    for entry_point in specs.values():
+        yield from entry_point.get("options") or ()
 
 
-# Ansible imports this file once, before it starts a process for each host. Parsing the YAML would take much longer.
-#: The variables for users, as roles and playbooks document them.
-_PUBLIC = _names(r"\n {6}(\w+):", "roles/*/meta/argument_specs.yml") | _names(r"nodenet_\w+", "playbooks/*.yml")
-_KNOWN = _PUBLIC | _names(r"\w+", "roles/*/tasks/*.yml", "roles/*/vars/*.yml", "playbooks/tasks/*.yml",
-                          "playbooks/vars/*.yml", "plugins/inventory/*.py")
+# Ansible imports this file once, before it starts a process for each host.
+_PUBLIC = {*PLAYBOOK_VARIABLES, *map(prefix_of, CALICO_MODULES),
+           *(name for module in MODULE_ORDER for names in role_variables(module).values() for name in names),
+           *(name for role in ("node", "prerequisites", "persistence", "follow") for name in _documented(role))}
+_KNOWN = _PUBLIC | _INTERNAL
 _ENDINGS = {prefix: sorted(name.removeprefix(prefix) for name in _PUBLIC if name.startswith(prefix))
             for prefix in _PREFIXES}
 

@@ -78,3 +78,15 @@ def test_only_a_slice_may_have_no_hosts(folder):
     for variables in ({"nodenet_slice": True}, {"awx_workflow_job_id": 7}):
         assert "because the run is a slice" in verify(**variables).ok().flat
     run_playbook(folder, "metal.nodenet.verify", "--syntax-check", nodenet_hosts="workrs").ok()
+
+
+@pytest.mark.slow
+def test_a_pattern_in_group_vars_is_not_ignored_silently(folder):
+    (folder / "group_vars").mkdir()
+    # The first host of the play does not have the variable.
+    (folder / "group_vars/masters.yml").write_text("nodenet_hosts: masters")
+    message = "nodenet_hosts: 'masters' has no effect as a variable of a host or group, so this run includes node1"
+    assert run_playbook(folder, "metal.nodenet.remove").failed(message).count("unreachable") == {"node1": 0}
+    run_playbook(folder, "metal.nodenet.verify").failed(f"[WARNING]: {message}")
+    for option in ("--limit=masters", "--extra-vars=nodenet_hosts=all"):
+        assert "has no effect" not in run_playbook(folder, "metal.nodenet.remove", option).flat

@@ -16,6 +16,7 @@ from typing import Any
 
 import pytest
 import yaml
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import role_variables
 from support.builders import endpoint_slice, service
 from support.fleet import TOP, Fleet
 from support.node import Node
@@ -224,9 +225,9 @@ PAIRS = [(role, module) for role, modules in MODULES.items() for module in modul
 
 @pytest.mark.parametrize(("role", "module"), PAIRS)
 def test_a_role_sets_all_options_of_its_modules(role: str, module: str) -> None:
-    tasks = yaml.safe_load((TOP / f"roles/{role}/tasks/main.yml").read_text())
-    options = next(task[f"metal.nodenet.{module}"] for task in tasks if f"metal.nodenet.{module}" in task)
-    assert options.keys() == _documented(module).keys() - INTERNAL
+    tasks = (TOP / f"roles/{role}/tasks/main.yml").read_text()
+    assert f"metal.nodenet.{module}:" in tasks
+    assert role_variables(module).keys() == _documented(module).keys() - INTERNAL
 
 
 @pytest.mark.parametrize(("role", "module"), PAIRS)
@@ -303,3 +304,18 @@ def test_errors_and_warnings_of_the_node_name_the_variable(fleet: Fleet, tmp_pat
     run = fleet.role("kube_nat", kube_nat_cluster="c.json").ok()
     assert f"[WARNING]: kube_nat_cluster: {'c.json'} contains no Node. To export all objects" in run.flat
     fleet.role("node", node_cluster=["c.json"], node_lock_timeout=0, **DISABLED).failed("node_lock_timeout: 0 seconds")
+
+
+def test_module_defaults_and_the_defaults_of_another_role_keep_their_rank(fleet: Fleet) -> None:
+    """The play has the defaults of kube_nat, such as kube_nat_state: present. They must not hide node_state."""
+    one = fleet.nodes["node-1"]
+    tasks = [{"ansible.builtin.import_role": {"name": "metal.nodenet.kube_nat"}, "when": "kube_nat_mode != 'auto'"},
+             {"ansible.builtin.include_role": {"name": "metal.nodenet.node", "tasks_from": "modules"}}]
+    defaults = {"metal.nodenet.kube_nat_chains": {"masquerade_bit": 20, "masquerade_all": True, "mode": "nftables"}}
+    play = str(fleet.write("own.yml", [
+        {"hosts": "nodes", "gather_facts": False, "module_defaults": defaults, "tasks": tasks}]))
+    fleet.run(play, kube_nat_services=[service()], kube_nat_masquerade_bit=21).ok()
+    assert "0x200000" in one.save("ipv4")
+    assert fleet.read("state/node-1/applied/kube_nat_chains.json")["params"]["masquerade_all"] is True
+    fleet.run(play, node_state="absent").ok()
+    assert "KUBE-" not in one.save("ipv4")

@@ -3,8 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Write the documentation of the roles' variables.
 
-    role_docs.py           write meta/argument_specs.yml of kube_nat and calico_nat from the documentation of their
-                           modules, then the tables in the README.md of all roles from their argument_specs.yml
+    role_docs.py           write meta/argument_specs.yml and the defaults of kube_nat and calico_nat from the
+                           documentation of their modules, then the tables in the README.md of all roles from their
+                           argument_specs.yml
     role_docs.py --check   fail if a file is out of date, or if a default value is not the documented one
 """
 
@@ -20,6 +21,7 @@ from pathlib import Path
 from typing import Any
 
 import yaml
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import NODE_VARIABLES, prefix_of, role_variables
 
 TOP = Path(__file__).resolve().parents[2]
 NAMESPACE = "metal.nodenet."
@@ -68,6 +70,7 @@ def _files(faults: list[str]) -> Iterator[tuple[Path, str]]:
         if role.name in MODULES:
             specs["main"]["options"] = _role_options(role, specs["main"]["options"])
             yield path, "---\n" + yaml.dump({"argument_specs": specs}, Dumper=_Dumper, sort_keys=False, width=78)
+            yield from _defaults(role, specs["main"]["options"])
         faults += _wrong_defaults(role, specs["main"].get("options") or {})
         links = {name: f"../../docs/modules/{module}.md#{option}"
                  for name, module, option, _spec in _module_options(role)}
@@ -85,7 +88,9 @@ def _role_options(role: Path, documented: dict[str, Any]) -> dict[str, Any]:
 
 
 def _used_variables(role: Path) -> set[str]:
-    return set(re.findall(rf"\b{role.name}_\w+", (role / "tasks/main.yml").read_text(encoding="utf-8")))
+    modules = MODULES.get(role.name, ())
+    return {*map(prefix_of, modules),
+            *(name for module in modules for names in role_variables(module).values() for name in names)}
 
 
 def _module_options(role: Path) -> Iterator[tuple[str, str, str, dict[str, Any]]]:
@@ -126,6 +131,18 @@ def _with_variables(text: str, variable: Callable[[str], str]) -> str:
 
 
 # ---- defaults and tables ----
+
+
+def _defaults(role: Path, options: dict[str, Any]) -> Iterator[tuple[Path, str]]:
+    """Yield the files with the defaults of a role whose variables are the options of modules."""
+    defaults = {name: option["default"] for name, option in options.items() if "default" in option}
+    of_node = {name for module in MODULES[role.name] for option, names in role_variables(module).items()
+               if option in NODE_VARIABLES for name in names}
+    head = "---\n# Written by tests/tools/role_docs.py.\n"
+    yield role / "defaults/main.yml", head + yaml.dump(defaults, Dumper=_Dumper, sort_keys=False)
+    head += "# The role node loads this file instead of main.yml. Null leaves the value to a variable of that role.\n"
+    defaults |= dict.fromkeys(of_node & defaults.keys())
+    yield role / "defaults/node.yml", head + yaml.dump(defaults, Dumper=_Dumper, sort_keys=False)
 
 
 def _wrong_defaults(role: Path, options: dict[str, Any]) -> Iterator[str]:

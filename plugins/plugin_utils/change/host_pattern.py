@@ -11,6 +11,8 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.inventory.manager import InventoryManager, split_host_pattern
 from ansible.parsing.dataloader import DataLoader
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
 
 
 def pattern_problem(groups: Mapping[str, Sequence[str]], pattern: Any, limit: str | None) -> str:
@@ -19,11 +21,7 @@ def pattern_problem(groups: Mapping[str, Sequence[str]], pattern: Any, limit: st
     texts = pattern if isinstance(pattern, list) else [pattern]
     if not all(isinstance(text, str) for text in texts) or not split_host_pattern(texts):
         return f"{problem} is not a pattern for hosts"
-    inventory = InventoryManager(DataLoader(), parse=False)
-    for group, hosts in groups.items():
-        inventory.add_group(group)
-        for host in hosts:
-            inventory.add_host(host, group=group)
+    inventory = _inventory(groups)
     # A group that exists is no mistake, even if it is empty.
     parts = [part.lstrip("!&") for part in split_host_pattern(texts)]
     unknown = [part for part in parts if part not in groups and not (part and _matches(inventory, [part]))]
@@ -37,8 +35,35 @@ def pattern_problem(groups: Mapping[str, Sequence[str]], pattern: Any, limit: st
     return ""
 
 
-def _matches(inventory: InventoryManager, patterns: list[str]) -> bool:
+def ignored_pattern(variables: Variables, task: Any) -> str:
+    """Return a message if a variable of a host excludes hosts of the play; otherwise an empty text.
+
+    Ansible selects the hosts of a play before it reads their variables. ``task``: Ansible's object.
+    """
+    if "nodenet_hosts" in variables.extra or "nodenet_hosts" in task.get_play().vars:
+        return ""
+    hosts, hostvars = variables.get("ansible_play_hosts_all"), variables.raw["hostvars"]
+    patterns = {repr(pattern): pattern for host in hosts if (pattern := hostvars[host].get("nodenet_hosts"))}
+    for text, pattern in patterns.items():
+        selected = _matches(_inventory(variables.get("groups")), split_host_pattern(pattern))
+        excluded = [host for host in hosts if host not in selected]
+        if excluded:
+            return (f"nodenet_hosts: {text} has no effect as a variable of a host or group, so this run includes "
+                    f"{compact_hosts(excluded)}. Pass it with -e or in the vars of import_playbook, or use --limit")
+    return ""
+
+
+def _inventory(groups: Mapping[str, Sequence[str]]) -> InventoryManager:
+    inventory = InventoryManager(DataLoader(), parse=False)
+    for group, hosts in groups.items():
+        inventory.add_group(group)
+        for host in hosts:
+            inventory.add_host(host, group=group)
+    return inventory
+
+
+def _matches(inventory: InventoryManager, patterns: list[str]) -> set[str]:
     try:
-        return bool(inventory.get_hosts(patterns))
+        return {host.name for host in inventory.get_hosts(patterns)}
     except AnsibleError:
-        return False
+        return set()

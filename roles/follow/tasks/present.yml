@@ -10,7 +10,9 @@
 - name: Install the node agent
   metal.nodenet.node_agent:
     state: present
-    state_dir: "{{ follow_state_dir }}"
+  vars:
+    nodenet_task_options:
+      state_dir: follow_state_dir
   register: follow_new_agent
 
 - name: Create the directory for the configuration

@@ -1,38 +1,7 @@
 ---
+# The action plugin takes each option from its variable: see plugins/plugin_utils/settings.py.
 - name: Manage service rules
   metal.nodenet.kube_nat_chains:
-    cluster: "{{ omit if kube_nat_services is defined else kube_nat_cluster | default(omit, true) }}"
-    remote_src: "{{ kube_nat_remote_src }}"
-    allow_empty: "{{ kube_nat_allow_empty }}"
-    allowed_external_ips: "{{ kube_nat_allowed_external_ips | default(omit, true) }}"
-    conntrack_cleanup: "{{ kube_nat_conntrack_cleanup }}"
-    detect_local: "{{ kube_nat_detect_local | default(omit) }}"
-    endpoint_slices: "{{ kube_nat_endpoint_slices | default(omit) }}"
-    foreign_mark_mask: "{{ kube_nat_foreign_mark_mask }}"
-    layout: "{{ kube_nat_layout }}"
-    localhost_nodeports: "{{ kube_nat_localhost_nodeports | default(omit) }}"
-    masquerade_all: "{{ kube_nat_masquerade_all | default(omit) }}"
-    masquerade_bit: "{{ kube_nat_masquerade_bit | default(omit) }}"
-    mode: "{{ kube_nat_mode }}"
-    node_addresses: "{{ kube_nat_node_addresses | default(omit, true) }}"
-    node_labels: "{{ kube_nat_node_labels | default(omit) }}"
-    node_name: "{{ kube_nat_node_name | default(omit, true) }}"
-    nodeport_addresses: "{{ kube_nat_nodeport_addresses | default(omit) }}"
-    provide_mark_drop: "{{ kube_nat_provide_mark_drop }}"
-    random_fully: "{{ kube_nat_random_fully }}"
-    services: "{{ kube_nat_services | default(omit) }}"
-    tcp_be_liberal: "{{ kube_nat_tcp_be_liberal | default(omit) }}"
-    state: "{{ kube_nat_state }}"
-    families: "{{ kube_nat_families | default(omit, true) }}"
-    backend: "{{ kube_nat_backend }}"
-    lock_timeout: "{{ kube_nat_lock_timeout }}"
-    takeover: "{{ kube_nat_takeover }}"
-    verify: "{{ kube_nat_verify }}"
-    diff_limit: "{{ kube_nat_diff_limit }}"
-    state_dir: "{{ kube_nat_state_dir }}"
-    remember: "{{ kube_nat_remember }}"
-    guard: "{{ kube_nat_guard | default(omit, true) }}"
-    expect_plan: "{{ kube_nat_expect_plan | default(omit) }}"
-    refuse: "{{ kube_nat_refuse }}"
-    saves: "{{ kube_nat_saves | default(omit, true) }}"
+  vars:
+    nodenet_role_options: true
   register: kube_nat_result

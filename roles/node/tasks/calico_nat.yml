@@ -6,4 +6,4 @@
     defaults_from: node
     public: false
   vars:
-    node_agent_dir: "{{ node_state_dir }}"
+    nodenet_node_options: true

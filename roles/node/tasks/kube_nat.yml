@@ -7,5 +7,5 @@
     defaults_from: node
     public: false
   vars:
-    node_agent_dir: "{{ node_state_dir }}"
+    nodenet_node_options: true
   when: node_kube_nat | bool

@@ -3,7 +3,9 @@
 - name: Install the node agent, or remove it with its saved data
   metal.nodenet.node_agent:
     state: "{{ persistence_state }}"
-    state_dir: "{{ persistence_state_dir }}"
+  vars:
+    nodenet_task_options:
+      state_dir: persistence_state_dir
 
 - name: Install or remove the systemd units
   ansible.builtin.import_tasks: units.yml

@@ -8,11 +8,10 @@ from __future__ import annotations
 import re
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.imposed import imposed_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.objects import fixed_part, unreviewed_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import probe_steps
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import stored_review, unreviewed, with_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import misspelled
+from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import PLAYBOOK_VARIABLES, misspelled
 from support.fleet import TOP, cluster
 
 
@@ -47,13 +46,6 @@ def test_a_module_of_calico_must_make_the_planned_changes():
     assert list(unreviewed(stored, {}, "b", result)) == ["other changes than planned in cali-fip"]
 
 
-def test_apply_adds_its_refused_effects_and_warns_about_another_guard():
-    warnings, variables = [], {"fleet_options": {"refuse": "dropped", "guard": "ours"}}
-    options = imposed_options("calico_masq", {"refuse": ["rejected"], "guard": "x"}, variables.get, (), warnings.append)
-    assert options == {"refuse": ["rejected", "dropped"], "guard": "ours"}
-    assert len(warnings) == 1
-
-
 @pytest.mark.parametrize("probe", [{"comand": ["true"]}, {"url": "x", "from": "moon"}, {"tcp": {"host": "x"}}])
 def test_an_invalid_probe_is_named(probe):
     with pytest.raises(ValueError, match=r"nodenet_probes\[0\]"):
@@ -67,3 +59,11 @@ def test_misspelled_variables_are_found():
     others = ["node_exporter_version", "node_taints", "node_ip", "nodenet_node", "nodenet_inventory_cluster",
               "nodenet_verify_0123456789ab", "kube_nat_result", "nodenet_results_dir"]
     assert dict(misspelled([*meant, *public, *others])) == meant
+
+
+def test_the_variables_of_the_collection_are_known():
+    files = [*TOP.glob("roles/*/*/*.yml"), *(TOP / "playbooks").rglob("*.yml")]
+    assert dict(misspelled({word for path in files for word in re.findall(r"\w+[a-z]\b", path.read_text())})) == {}
+    listed = re.findall(r"^playbook variable (\w+)", (TOP / "tests/upgrade/public_names.txt").read_text(), re.MULTILINE)
+    # The playbook sets nodenet_probe for each probe.
+    assert set(listed) - {"nodenet_probe"} == PLAYBOOK_VARIABLES

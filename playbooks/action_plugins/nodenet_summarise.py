@@ -1,0 +1,33 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The task that reports the results of all nodes. It has the options and the result of ``plan_report``."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible.plugins.action import ActionBase
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import run_action
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+
+
+class ActionModule(ActionBase):
+    """Write the report, and pass it on to the playbook that uses it."""
+
+    TRANSFERS_FILES = False
+    _requires_connection = False
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Return the report."""
+        super().run(tmp, task_vars)
+        variables = Variables.of_task(self, task_vars)
+        report = run_action(self, "plan_report", self._task.args, variables.raw)
+        if "plan_json" in report:
+            show(printable(f"Review {report['html']}, then pass {report['plan_json']} to apply.yml as nodenet_plan"))
+        if variables.is_on("fleet_publishes"):
+            # This is the result of the module set_stats. merge_reports.yml reads it.
+            report["ansible_stats"] = {"data": report["stats"], "per_host": False, "aggregate": False}
+        return report
