@@ -17,7 +17,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
     missing_kinds,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import detect
@@ -25,24 +24,23 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ol
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import endpoint_chain
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import absent_state
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import ModeInput, runs_beside_proxy
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import mode_named, replaced_mode
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.mode import NFTABLES_MODE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
     ZONE_LABEL,
     Cluster,
     Node,
     read_cluster,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES, PRIMARY, ProxyOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY, ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.review import review_of, with_placeholders
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.rules import rules_provider
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.tables import table_provider
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of, parse_address
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -91,24 +89,17 @@ def provider_for(params: ProxyParams, cluster: Cluster | None, input_warnings: S
     ``input_warnings``: those of :func:`cluster_for`. Raises ``ValueError`` and ``NetfilterError``.
     """
     node = context.node
-    warnings: list[Message] = [*input_warnings]
-    addresses = _node_addresses(params.node_addresses, node)
-    options = None
+    empty = ModeInput(params, node, _node_addresses(params.node_addresses, node), [*input_warnings], memo)
+    source = empty
     if cluster is not None:
-        warnings += cluster.warnings
-        options = options_for(params, cluster, context)
-    removes_both = (params.state, params.mode) == ("absent", AUTO)
-    if params.mode == NFTABLES or (removes_both and _has_only_nft(context)):
-        beside_proxy = _runs_beside_proxy(params, context.node)
-        tables = table_provider(params, cluster, options, memo, warnings, node, addresses, beside_proxy)
-        if params.state == "present" and not beside_proxy:
-            tables = tables._replace(replaces=rules_provider(params, None, None, memo, warnings, node, addresses))
-        return tables
-    rules = rules_provider(params, cluster, options, memo, warnings, node, addresses)
-    replaces_tables = params.state == "present" or removes_both
-    if replaces_tables and TABLE in node.table_names() and not _runs_beside_proxy(params, context.node):
-        rules = rules._replace(replaces=table_provider(params, None, None, memo, warnings, node, addresses))
-    return rules
+        source.warnings.extend(cluster.warnings)
+        source = empty._replace(cluster=cluster, options=options_for(params, cluster, context))
+    removes_all = (params.state, params.mode) == ("absent", AUTO)
+    if removes_all and _has_only_nft(context):
+        return NFTABLES_MODE.dataplane(source)
+    mode = mode_named(params.mode)
+    other = replaced_mode(mode, node) if params.state == "present" or removes_all else None
+    return mode.dataplane(source, other.dataplane(empty) if other and not runs_beside_proxy(params, node) else None)
 
 
 def _has_only_nft(context: RunContext) -> bool:
@@ -125,9 +116,8 @@ def health_check_addresses(params: ProxyParams, cluster: Cluster, context: RunCo
 
 def facts(params: ProxyParams, node: NodeState) -> object:
     """Return what the result of a run depends on besides parameters and rules. Does not read the cluster."""
-    replaces_tables = params.mode != NFTABLES and TABLE in node.table_names()
     return [_node_addresses(params.node_addresses, node), _tcp_be_liberal(params.tcp_be_liberal, node),
-            node.hostname(), other_proxies(node), replaces_tables]
+            node.hostname(), other_proxies(node), replaced_mode(mode_named(params.mode), node) is not None]
 
 
 def review(found: Detection[ProxyParams], context: RunContext, plans: Sequence[DataplanePlan]) -> dict[str, Any]:
@@ -149,7 +139,7 @@ def needed_kinds(found: Detection[ProxyParams], read: set[str], _context: RunCon
 
 def _depends_on_node(params: ProxyParams, objects: Sequence[Any]) -> bool:
     """Return whether kube-proxy's rules depend on the address or the zone in the Node object."""
-    if PRIMARY in (params.nodeport_addresses or ([PRIMARY] if params.mode == NFTABLES else ())):
+    if PRIMARY in (params.nodeport_addresses or mode_named(params.mode).default_nodeport_addresses):
         return True
     for item in _mappings(objects):
         if any(spec.get("loadBalancerSourceRanges") for spec in _mappings([item.get("spec")])):
@@ -230,16 +220,10 @@ def _is_programmed(chains: Callable[[], frozenset[str] | None], *endpoint: str) 
 
 def _proxy_chains(params: ProxyParams, context: RunContext) -> frozenset[str] | None:
     """Return the chains of a kube-proxy that this run does not replace; None if there is none."""
-    if not _runs_beside_proxy(params, context.node):
+    if not runs_beside_proxy(params, context.node):
         return None
     return frozenset(name for one in context.rules() if "nat" in one.dump.tables
                      for name in one.dump.tables["nat"].chains)
-
-
-def _runs_beside_proxy(params: ProxyParams, node: NodeState) -> bool:
-    """Return whether the rules are compared with those of a kube-proxy."""
-    return params.state == "present" and bool(
-        params.saves or (not params.takeover and node.programs(PROXY_PROGRAMS)))
 
 
 def _pod_cidrs(node_name: str, nodes: Mapping[str, Node]) -> Sequence[str]:

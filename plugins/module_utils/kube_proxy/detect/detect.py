@@ -9,8 +9,7 @@ the node; the cluster file. A source is read only if the sources before it leave
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
-from contextlib import suppress
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -23,11 +22,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cl
     configured_mode,
     node_addresses,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import (
-    accepts_invalid_packets,
-    options_from_rules,
-    versions_from_rules,
-)
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
     DEFAULTS,
@@ -38,16 +32,16 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.so
     open_options,
     supported_versions,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.tables import (
-    options_from_tables,
-    versions_from_tables,
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import WritableMode
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import (
+    DEFAULT_MODE,
+    WRITABLE_MODES,
+    mode_named,
+    mode_of_rules,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, MODES, NFTABLES, PRIMARY
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, MODES, PRIMARY
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
@@ -65,7 +59,7 @@ def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     params = replace(params, layout=layout_of(params.layout))
     found = _detect(params, context, earlier, objects)
     return replace(
-        found, table=TABLE if found.params.mode == NFTABLES else "",
+        found, table=mode_named(found.params.mode).table,
         explicit=[name for name in (LAYOUT, *DEFAULTS) if name not in open_options(params)],
         adopted=[name for name, one in (found.detected or {}).items() if one["source"] == _RUNNING])
 
@@ -76,7 +70,7 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     if params.state == "absent":
         return Detection(params)
     if params.state == "gathered":
-        return Detection(replace(params, mode=_mode_of_node(node)) if params.mode == AUTO else params)
+        return Detection(replace(params, mode=mode_of_rules(node).name) if params.mode == AUTO else params)
     names = open_options(params)
     if params.saves:
         return _detect_saved(params, names, context, objects)
@@ -85,7 +79,7 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     warnings: list[str] = []
     processes, running = node.programs(PROXY_PROGRAMS), ask_proxy(node)
     if running and not params.takeover and running.mode not in ("", *_accepted_modes(params)):
-        return Detection(params, {}, not_compared=_other_mode(running.mode, params.mode))
+        return Detection(params, {}, not_compared=_other_mode(running.mode, mode_named(params.mode).name))
     sources = _last_applied(earlier.params) if running is None else [
         Source(_RUNNING, {**running.options, "mode": running.mode}, supported_versions(running.version, warnings))]
     silent = []
@@ -96,41 +90,37 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     is_complete = _is_complete(names, sources)
     if not is_complete:
         objects = cluster_objects(params, objects, warnings)
-    if processes and not sources and TABLE in node.table_names():
+    if processes and not sources and mode_of_rules(node).table:
         # This node may have another mode than the ConfigMap. In iptables mode, kube-proxy deletes the table.
-        sources.append(Source(_RULES, {"mode": NFTABLES}))
+        sources.append(Source(_RULES, {"mode": mode_of_rules(node).name}))
     mode, origin = _find_mode(params, sources, objects or (), node)
     if not is_complete:
-        found = _rules_source(context, mode) if params.state == "present" else Source(_RULES, {})
+        found = Source(_RULES, *mode.read_options(context)) if params.state == "present" else Source(_RULES, {})
         if not processes:
             # These rules may be our own.
             found = found.without(earlier.explicit)
         sources += _rules_and_cluster(params, found, objects, warnings)
-    detection = _combine(replace(params, mode=mode), names, sources, objects, [*silent, *warnings])
-    if params.mode == AUTO and mode == NFTABLES:
-        return replace(detection, detected={"mode": {"value": mode, "source": origin}, **(detection.detected or {})})
+    detection = _combine(replace(params, mode=mode.name), names, sources, objects, [*silent, *warnings])
+    if params.mode == AUTO and mode is not DEFAULT_MODE:
+        detected = {"mode": {"value": mode.name, "source": origin}, **(detection.detected or {})}
+        return replace(detection, detected=detected)
     return detection
 
 
-def _accepted_modes(params: ProxyParams) -> Sequence[str]:
-    return MODES if params.mode == AUTO else (params.mode,)
+def _accepted_modes(params: ProxyParams) -> Collection[str]:
+    return WRITABLE_MODES if params.mode == AUTO else (params.mode,)
 
 
 def _find_mode(params: ProxyParams, sources: Sequence[Source], objects: Sequence[Any],
-               node: NodeState) -> tuple[str, str]:
+               node: NodeState) -> tuple[WritableMode[Any], str]:
     """Return the mode, and the source that tells it."""
     if params.mode != AUTO:
-        return params.mode, ""
+        return WRITABLE_MODES[params.mode], ""
     configuration = Source(PROXY_CONFIG, {"mode": configured_mode(objects)})
     for source in (*sources, configuration):
         if source.options.get("mode") in MODES:
-            return source.options["mode"], source.name
-    return _mode_of_node(node), _RULES
-
-
-def _mode_of_node(node: NodeState) -> str:
-    """Return the mode of the rules on the node."""
-    return NFTABLES if TABLE in node.table_names() else IPTABLES
+            return WRITABLE_MODES[source.options["mode"]], source.name
+    return mode_of_rules(node), _RULES
 
 
 def _detect_saved(params: ProxyParams, names: Sequence[str], context: RunContext,
@@ -138,42 +128,25 @@ def _detect_saved(params: ProxyParams, names: Sequence[str], context: RunContext
     """Detect options from saved rules. Also set those that describe the node, because this machine is another one."""
     warnings: list[str] = []
     objects = cluster_objects(params, objects, warnings)
-    mode = params.mode
-    if mode == AUTO:
-        mode = NFTABLES if TABLE in context.node.table_names() else configured_mode(objects or ()) or IPTABLES
-    if mode not in MODES or (params.mode == AUTO and mode == NFTABLES and not _has_listing(context.node)):
-        advice = f". Save the output of nft list ruleset as {params.node_name}.nft" if mode == NFTABLES else ""
-        return Detection(params, {}, not_compared=f"kube-proxy runs in {mode} mode on this node, so there are no "
-                                                  f"iptables rules to compare{advice}")
-    found = _rules_source(context, mode)
-    params = replace(params, mode=mode)
+    name = params.mode
+    if name == AUTO:
+        mode = mode_of_rules(context.node)
+        name = mode.name if mode.table else configured_mode(objects or ()) or mode.name
+    mode = mode_named(name)
+    advice = mode.advice_if_unsaved(context.node, node_name_of(params.node_name)) if params.mode == AUTO else ""
+    if advice or name not in WRITABLE_MODES:
+        reason = f"kube-proxy runs in {name} mode on this node, so there are no iptables rules to compare"
+        return Detection(params, {}, not_compared=f"{reason}. {advice}" if advice else reason)
+    found = Source(_RULES, *mode.read_options(context))
+    params = replace(params, mode=name)
     if params.node_addresses is None:
         # A Node object may lack addresses. kube-proxy accepts node ports only on addresses that the node has.
         accepting = [one for one in found.options.get("nodeport_addresses", ()) if one != PRIMARY]
         params = replace(params, node_addresses=[*node_addresses(objects or (), node_name_of(params.node_name)),
                                                  *(address.partition("/")[0] for address in accepting)])
     if params.tcp_be_liberal is None:
-        params = replace(params, tcp_be_liberal=mode == IPTABLES and accepts_invalid_packets(_texts(context)))
+        params = replace(params, tcp_be_liberal=mode.shows_tcp_be_liberal(context))
     return _combine(params, names, _rules_and_cluster(params, found, objects, warnings), objects, warnings)
-
-
-def _has_listing(node: NodeState) -> bool:
-    with suppress(BackendError):
-        node.table_text(IPV4, TABLE)
-        return True
-    return False
-
-
-def _texts(context: RunContext) -> dict[str, str]:
-    return {one.tool.family: one.dump.text for one in context.rules()}
-
-
-def _rules_source(context: RunContext, mode: str) -> Source:
-    if mode != NFTABLES:
-        texts = _texts(context)
-        return Source(_RULES, options_from_rules(texts), versions_from_rules(texts))
-    tables = {family: table for family in context.families() if (table := context.node.table(family, TABLE))}
-    return Source(_RULES, options_from_tables(tables), versions_from_tables(tables.values()))
 
 
 def _rules_and_cluster(params: ProxyParams, found: Source, objects: Sequence[Any] | None,
@@ -183,7 +156,7 @@ def _rules_and_cluster(params: ProxyParams, found: Source, objects: Sequence[Any
 
 def _combine(params: ProxyParams, names: Sequence[str], sources: Sequence[Source], objects: Sequence[Any] | None,
              warnings: Sequence[Message]) -> Detection[ProxyParams]:
-    detected, conflicts = combine(names, sources, params.mode)
+    detected, conflicts = combine(names, sources, mode_named(params.mode).differs_by_patch)
     values = {name: one["value"] for name, one in detected.items()}
     return Detection(params.with_detected(values), detected, [*warnings, *conflicts], objects=objects)
 
@@ -202,7 +175,6 @@ def _last_applied(params: Mapping[str, Any]) -> list[Source]:
 
 
 def _other_mode(mode: str, wanted: str) -> str:
-    """Return why nothing is compared. ``wanted``: the mode that the user has set, or ``auto``."""
-    wanted = IPTABLES if wanted == AUTO else wanted
+    """Return why nothing is compared. ``wanted``: the mode that the run would write."""
     return (f"kube-proxy runs in {mode} mode on this node, so there are no {wanted} rules to compare. To replace it by "
             f"{wanted} rules, stop it first, or set takeover: true")

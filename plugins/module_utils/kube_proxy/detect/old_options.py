@@ -9,24 +9,17 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import options_from_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
     DEFAULTS,
     LAYOUT,
     supported_versions,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.tables import options_from_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import contradicts
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import SERVICES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import WRITABLE_MODES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state_text import render_desired
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import DataplanePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import IptablesPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.plan import NftablesPlan
 
 
 def observed_changes(params: ProxyParams, node: NodeState,
@@ -38,12 +31,13 @@ def observed_changes(params: ProxyParams, node: NodeState,
     if not any(plans):
         return {}
     changes = _of_running_proxy(params, node)
-    modes = sorted({mode for plan in plans for mode in _modes(plan)})
+    modes = sorted({mode for plan in plans for mode in WRITABLE_MODES[plan.name].modes_before(plan)})
     if modes and modes != [params.mode]:
         changes["mode"] = " and ".join(modes), params.mode
-    if modes in ([IPTABLES], [NFTABLES]):
-        current = next(_options(plan, is_desired=False) for plan in plans if plan.name == modes[0])
-        changes.update(_of_rules(params, current, _options(plans[0], is_desired=True)))
+    if len(modes) == 1 and modes[0] in WRITABLE_MODES:
+        current = next(WRITABLE_MODES[plan.name].options_in(plan, is_desired=False)
+                       for plan in plans if plan.name == modes[0])
+        changes.update(_of_rules(params, current, WRITABLE_MODES[params.mode].options_in(plans[0], is_desired=True)))
     return changes
 
 
@@ -57,28 +51,6 @@ def _of_running_proxy(params: ProxyParams, node: NodeState) -> dict[str, tuple[A
         if PROXY_VERSIONS[version].minor != PROXY_VERSIONS[params.layout].minor:
             changes[LAYOUT] = version, params.layout
     return changes
-
-
-def _modes(plan: DataplanePlan) -> Iterator[str]:
-    """Yield the mode of the current rules of each family that has rules for services."""
-    if isinstance(plan, NftablesPlan) and any(table.before for table in plan.tables.values()):
-        yield NFTABLES
-    for change in plan.changes if isinstance(plan, IptablesPlan) else ():
-        dump = change.state.current.dump
-        if "nat" in dump.tables and dump.tables["nat"].chains.get(SERVICES):
-            yield "ipvs" if IPVS_SIGN in dump.text else IPTABLES
-
-
-def _options(plan: DataplanePlan, is_desired: bool) -> dict[str, Any]:
-    """Return the options that the desired or the current rules show."""
-    if isinstance(plan, NftablesPlan):
-        return options_from_tables({family: table for family, change in plan.tables.items()
-                                    if (table := change.after if is_desired else change.before)})
-    texts: dict[str, str] = {}
-    for state in (change.state for change in plan.changes) if isinstance(plan, IptablesPlan) else ():
-        text = "".join(render_desired(state.desired).values()) if is_desired else state.current.dump.text
-        texts[state.desired.family] = texts.get(state.desired.family, "") + text
-    return options_from_rules(texts)
 
 
 def _of_rules(params: ProxyParams, current: Mapping[str, Any],

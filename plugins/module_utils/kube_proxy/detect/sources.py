@@ -10,7 +10,6 @@ from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, NFTABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
@@ -45,17 +44,16 @@ def open_options(params: ProxyParams) -> list[str]:
 
 
 def combine(names: Collection[str], sources: Sequence[Source],
-            mode: str = IPTABLES) -> tuple[dict[str, dict[str, Any]], list[str]]:
+            by_patch: bool = False) -> tuple[dict[str, dict[str, Any]], list[str]]:
     """Return value and source of each of the options ``names``, and warnings about sources that contradict each other.
 
-    The first source that tells an option wins. ``mode``: that of kube-proxy. Patch releases differ only in nftables
-    mode.
+    The first source that tells an option wins. ``by_patch``: patch releases can have other rules.
     """
     detected: dict[str, dict[str, Any]] = {}
     warnings: list[str] = []
     if LAYOUT in names:
         versions, origin = possible_versions(sources, warnings)
-        version = _patch_level(versions[-1], sources) if mode == NFTABLES else versions[-1]
+        version = _patch_level(versions[-1], sources) if by_patch else versions[-1]
         detected[LAYOUT] = {"value": version, "source": origin}
     for name, default in DEFAULTS.items():
         if name not in names:

@@ -11,14 +11,13 @@ from __future__ import annotations
 
 import hashlib
 import json
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Sequence
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import WRITABLE_MODES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review import iptables, nftables
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import (
-    Outline,
     changes_of,
     moved_services,
 )
@@ -26,8 +25,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
 
-_OUTLINES: dict[str, Callable[[Any, Any], Iterator[Outline]]] = {
-    "iptables": iptables.outlines, "nftables": nftables.outlines}
 _PLACEHOLDERS = {IPV4: ("192.0.2.0", "192.0.2.0:1"), IPV6: ("2001:db8::", "[2001:db8::]:1")}
 
 
@@ -45,10 +42,10 @@ def review_of(dataplane: Dataplane, context: RunContext, real: Sequence[Dataplan
     ``dataplane``: for the cluster with placeholders. ``real``: the plans of the run; none for a cached result.
     """
     plan = dataplane.plan(context)
-    outlines = list(_OUTLINES[plan.name](plan, real[0] if real else None))
+    outlines = list(WRITABLE_MODES[plan.name].outlines(plan, real[0] if real else None))
     if dataplane.replaces is not None:
         removal = dataplane.replaces.removal(context)
-        outlines += _OUTLINES[removal.name](removal, None)
+        outlines += WRITABLE_MODES[removal.name].outlines(removal, None)
     desired = dataplane.render(context.families()) if context.options.state == "present" else {}
     return {"changes": [list(change) for one in outlines for change in changes_of(one)] if any(real) else [],
             "moved": sorted({name for one in outlines for name in moved_services(one)}),
