@@ -12,19 +12,22 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_checks
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import read_all_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, UNKNOWN, WORKS, Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.iptables_view import IptablesView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView, pool_networks
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, merge_subjects
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, NFTABLES, ProxyOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, reason_of
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 
+_VIEWS: dict[str, type[NodeView]] = {view.mode.name: view for view in (IptablesView, NftablesView, IpvsView)}
 _Result = TypeVar("_Result", Finding, Cause)
 
 
@@ -51,9 +54,9 @@ def read_view(context: RunContext, mode: str, family: str, cluster: Cluster, opt
               pools: Iterable[str], changing: Collection[str] = ()) -> tuple[NodeView, list[str]]:
     """Return a node in one address family, and a note for each table that cannot be read. Raises ``NetfilterError``."""
     rules, notes = read_all_rules(context.node, family, [*options.local_addresses, *options.node_ips.values()])
-    other_backend = () if mode == NFTABLES else _other_backend(context, rules)
-    return (IpvsView if mode == IPVS else NodeView)(context.node, rules, cluster, options, mode, pools, other_backend,
-                                                    changing), notes
+    view = _VIEWS[mode]
+    other_backend = () if view.mode.table else _other_backend(context, rules)
+    return view(context.node, rules, cluster, options, pools, other_backend, changing), notes
 
 
 def node_findings(context: RunContext, mode: str = "") -> list[Finding]:

@@ -8,9 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cached_property
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import Delivery, NodeView, plain_port
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.iptables_view import IptablesView
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import Delivery, plain_port
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.chains import ipvs_chains
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.desired import ipvs_ports
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.mode import IPVS_MODE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import (
     COMMON_CHAINS,
     IPVS_CHAINS,
@@ -25,8 +27,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains
 
 
-class IpvsView(NodeView):
+class IpvsView(IptablesView):
     """A node whose virtual servers deliver the services."""
+
+    mode = IPVS_MODE
 
     def is_own(self, table: str, chain: str) -> bool:
         """Return whether the audit compares a chain with kube-proxy's desired state."""

@@ -13,7 +13,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent imp
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import LOCAL_POD
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, NOTE, REWRITE, Code
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN as UNKNOWN_SEVERITY
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import replacing_proxies
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe import describe_endpoint
@@ -43,7 +42,7 @@ def unknown_translation(exchange: Exchange, intent: Intent) -> Cause | None:
     if branch.original or intent.client_kind == OTHER_NODES:
         return None
     text = f"no rule translates the {intent.frontend_kind}, but {{}} can, which is not evaluated"
-    if view.mode == IPVS and view.state.virtual_servers() is None:
+    if not view.mode.translates_with_rules and view.state.virtual_servers() is None:
         return Cause(NOT_DIAGNOSED, text.format("IPVS"), outcome=UNKNOWN, fix="Save the output of ipvsadm -Sn")
     proxies = replacing_proxies(view.state)
     return Cause(OTHER_PROXY, text.format(proxies[0].name), outcome=UNKNOWN) if proxies else None
@@ -70,7 +69,7 @@ def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
     if not is_local and intersect(branch.packets.destination, view.node_addresses):
         # The node that has the address translates it.
         return None
-    if is_local and kind == CLUSTER_IP and view.mode != IPVS:
+    if is_local and kind == CLUSTER_IP and not view.mode.binds_cluster_ips:
         return Cause(REDIRECTED, "the node itself receives requests for the cluster IP", outcome=UNKNOWN,
                      fix="Check the program that listens there, such as node-local DNS")
     hint = ". Also check kube-proxy's option nodePortAddresses" if kind == NODE_PORT else ""

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterable, Iterator
 from contextlib import suppress
 from dataclasses import replace
@@ -12,18 +13,16 @@ from functools import cached_property
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, frontends_of
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES, owns
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import ProxyMode
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE, is_of_service
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES, PRIMARY, ProxyOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.topology import select_endpoints
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6, Table
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
@@ -75,17 +74,19 @@ def pool_networks(objects: Iterable[Any]) -> list[str]:
             and "Workload" in (one["spec"].get("allowedUses") or ["Workload"])]
 
 
-class NodeView:
-    """A node and its cluster in one address family."""
+class NodeView(ABC):
+    """A node and its cluster in one address family. Each mode of kube-proxy has a subclass."""
 
-    def __init__(self, state: NodeState, rules: RuleSet, cluster: Cluster, options: ProxyOptions, mode: str,
+    mode: ProxyMode
+
+    def __init__(self, state: NodeState, rules: RuleSet, cluster: Cluster, options: ProxyOptions,
                  pools: Iterable[str], other_backend: Collection[str] = (), changing: Collection[str] = ()) -> None:
         """``pools``: networks of pods besides those in the Nodes. ``other_backend``: tables that are not compared.
 
         ``changing``: the services that have changed while the node was read, as ``namespace/name``.
         """
-        self.state, self.rules, self.cluster, self.options, self.mode = state, rules, cluster, options, mode
-        self.family, self.node_name, self.is_nftables = rules.family, options.node_name, mode == NFTABLES
+        self.state, self.rules, self.cluster, self.options = state, rules, cluster, options
+        self.family, self.node_name = rules.family, options.node_name
         self._changing = changing
         self.services = service_ports(cluster, options, self.family)
         self.node_addresses = self.addresses(text for node in cluster.nodes.values() for text in node.addresses)
@@ -95,12 +96,7 @@ class NodeView:
         self.pod_networks = union([self.assigned, () if intersect(configured, self.node_addresses) else configured])
         #: The addresses that are no pods.
         self.hosts = union([self.node_addresses, rules.local])
-        #: The names of kube-proxy's iptables tables in ``rules``, by their kind.
-        self._own_tables = {} if self.is_nftables else {
-            name.partition(" ")[0]: name for name, table in rules.iptables.items()
-            if "KUBE-SERVICES" in table.chains and name not in other_backend}
         self._other_backend = other_backend
-        self._owns = {name: owns(kind, False, False) for kind, name in self._own_tables.items() if kind in TABLES}
 
     def addresses(self, texts: Iterable[str]) -> Ranges:
         """Return the addresses of those networks that belong to the family."""
@@ -111,13 +107,13 @@ class NodeView:
         return union(found)
 
     @property
+    @abstractmethod
     def has_own_rules(self) -> bool:
         """Whether the node has service rules in the mode that is audited."""
-        return TABLE in self.rules.tables if self.is_nftables else "nat" in self._own_tables
 
+    @abstractmethod
     def is_own(self, table: str, chain: str) -> bool:
         """Return whether the audit compares a chain with kube-proxy's desired state."""
-        return table == TABLE if self.is_nftables else table in self._owns and self._owns[table](chain)
 
     def is_changing(self, port: ServicePort) -> bool:
         """Return whether the service of a port has changed while the node was read."""
@@ -133,7 +129,7 @@ class NodeView:
                 in_other_backend = name in self._other_backend
                 what = "the other iptables backend" if in_other_backend else "iptables mode"
                 found[name] = OldTable(f"service rules of {what} are left over in table {name}", in_other_backend)
-        model = None if self.is_nftables else self.rules.models.get(TABLE)
+        model = None if self.mode.table == TABLE else self.rules.models.get(TABLE)
         if model and model.base_chains and any(map(is_of_service, model.chains)):
             found[TABLE] = OldTable(f"service rules of nftables mode are left over in table {TABLE}")
         return found
@@ -142,34 +138,25 @@ class NodeView:
         """Return whether the service rules on the node lead to an address. Otherwise, its pod may be gone."""
         return any(self.is_own(table, chain) for table, chain, _rule in self.rules.translations(single(address)))
 
+    @abstractmethod
     def rules_for(self, delivery: Delivery) -> RuleSet:
         """Return the rules of the node, with kube-proxy's desired rules for a cluster with only this delivery.
 
         So neither drift nor later changes of the cluster matter, and the time does not grow with the cluster.
         """
-        port = plain_port(delivery.port)
-        one = Cluster(self.cluster.version, {}, {self.family: (port,)}, {self.family: {port.key: [delivery.endpoint]}},
-                      frozenset(), ())
-        if self.is_nftables:
-            own, _warnings = desired_table(one, self.options, self.family)
-            return self.rules.with_tables({**self.rules.tables, TABLE: own})
-        desired = desired_state(one, self.options, self.family)[0].tables
-        return self.rules.with_tables({**self.rules.tables, **{
-            name: table._replace(chains={**table.chains, **{
-                chain: found.rules for chain, found in desired[name.partition(" ")[0]].chains.items()}})
-            for name, table in self._other_chains.items()}})
 
-    @cached_property
-    def _other_chains(self) -> dict[str, Table]:
-        return {name: Table({chain: rules for chain, rules in table.chains.items() if not self._owns[name](chain)},
-                            table.policies) for name, table in self.rules.iptables.items() if name in self._owns}
+    def cluster_of(self, delivery: Delivery) -> Cluster:
+        """Return a cluster that has only this delivery."""
+        port = plain_port(delivery.port)
+        return Cluster(self.cluster.version, {}, {self.family: (port,)}, {self.family: {port.key: [delivery.endpoint]}},
+                       frozenset(), ())
 
     @cached_property
     def node_port_address(self) -> int | None:
         """An address of the node that accepts node ports, if possible the primary one."""
         options = self.options
-        if self.is_nftables and not options.nodeport_addresses:
-            options = replace(options, nodeport_addresses=[PRIMARY])
+        if not options.nodeport_addresses:
+            options = replace(options, nodeport_addresses=self.mode.default_nodeport_addresses)
         accepting = subtract(self.rules.local, union([LOOPBACK[self.family], self.addresses(["fe80::/10"])]))
         if options.nodeport_networks(self.family):
             accepting = intersect(accepting, self.addresses(options.nodeport_ips(self.family)))

@@ -12,7 +12,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import EXTERNAL_KINDS
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.flows import UDP_FLOWS, UdpFlows
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, single
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
@@ -44,7 +43,7 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
 
 def _stale_flows(view: NodeView) -> Iterator[tuple[str, UdpFlows]]:
     """Yield the flows with the name of their service port."""
-    if view.mode == IPVS:
+    if not view.mode.translates_with_rules:
         return
     frontends = {}
     for port, endpoints in zip(view.services.ports, view.services.endpoints):

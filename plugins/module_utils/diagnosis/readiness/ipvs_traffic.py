@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import NETWORK_POLICY, judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
     Switch,
     SwitchCheck,
@@ -28,7 +29,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView, pool_networks
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
     family_of,
@@ -53,10 +54,10 @@ def _check(switch: Switch) -> Iterator[Finding]:
     node, cluster, options, pools = switch.node, switch.cluster, switch.options, pool_networks(switch.objects)
     for family in (family for family in switch.services if cluster.ports[family]):
         rules, notes = read_all_rules(node, family)
-        before = IpvsView(node, rules, cluster, options, IPVS, pools)
+        before = IpvsView(node, rules, cluster, options, pools)
         yield from (not_checked(FIREWALL, text) for text in notes)
         try:
-            yield from _traffic(before, NodeView(node, _without_ipvs(before, node), cluster, options, NFTABLES, pools))
+            yield from _traffic(before, NftablesView(node, _without_ipvs(before, node), cluster, options, pools))
         except NetfilterError as error:
             yield not_checked(FIREWALL, f"the rules of this node cannot be evaluated: {error}")
 
