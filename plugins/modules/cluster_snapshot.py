@@ -74,7 +74,8 @@ options:
         description: Whether to verify the certificate of the API server. It is verified by default.
         type: bool
       proxy:
-        description: URL of an HTTP proxy.
+        description: URL of an HTTP proxy. The default comes from the kubeconfig or from C(HTTPS_PROXY). That variable
+          is ignored for a server on a loopback address.
         type: str
       no_proxy:
         description: Comma-separated list of hosts to connect to without the proxy.
@@ -126,7 +127,8 @@ options:
         type: int
         default: 500
       timeout:
-        description: Seconds to wait for a response.
+        description: Seconds to wait for a response. If the server refuses a request with the header C(Retry-After), the
+          request is repeated up to 10 times, each time after at most so many seconds.
         type: int
         default: 60
   select:

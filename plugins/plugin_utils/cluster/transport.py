@@ -44,15 +44,14 @@ class KubeTransport:
         """
         from kubernetes.dynamic.exceptions import DynamicApiError
 
-        started, response = time.monotonic(), None
-        if "watch" not in query:
-            timeout = min(max(timeout, 2 * self._last_wait), self._max_timeout)
+        started, response, is_list = time.monotonic(), None, "watch" not in query
+        read_timeout = min(max(timeout, 2 * self._last_wait), self._max_timeout) if is_list else timeout
         try:
             try:
                 response = self._client.request("get", path, query_params=list(query.items()), serialize=False,
-                                                _request_timeout=(timeout, timeout))
+                                                _request_timeout=(timeout, read_timeout))
             finally:
-                if "watch" not in query:
+                if is_list:
                     self._last_wait = time.monotonic() - started
             yield from response.stream(amt=1 << 20, decode_content=True)
         except Exception as error:  # Errors of credentials, TLS and the network have no common class.
