@@ -38,13 +38,29 @@
         saves: "{{ nodenet_saves | expanduser | realpath if nodenet_saves | default('') else omit }}"
         cluster: "{{ fleet_source or {'file': node_cluster | default(none)} }}"
         dest: "{{ fleet_dir }}"
-      register: fleet_explained
+      register: fleet_question
 
-    - name: Go to the first node
-      ansible.builtin.include_tasks: tasks/follow_connection.yml
-      when: fleet_explained.unread | length > 0
+    # Each node tells which one comes next. While the loop runs, fleet_read is the result for the node before.
+    - name: Read the nodes that the request reaches
+      metal.nodenet.explain_step:
+        question: "{{ fleet_question.question }}"
+        read: "{{ fleet_next.node }}"
+      delegate_to: "{{ fleet_next.host }}"
+      become: true
+      vars:
+        fleet_next: "{{ (fleet_read | default(fleet_question)).unread[0] }}"
+      loop: "{{ range(1, (nodenet_max_nodes | default(10) | int if fleet_question.unread else 0) + 1) | list }}"
+      loop_control:
+        break_when: fleet_read.unread | default([]) | length == 0
+      register: fleet_read
+
+    - name: Give the answer
+      metal.nodenet.explain_step:
+        question: "{{ fleet_question.question }}"
+      when: fleet_question.unread | length > 0
+      register: fleet_answer
 
     - name: Fail unless the source reaches the service
       ansible.builtin.fail:
         msg: The connection fails or may fail. The explanation follows
-      when: not fleet_explained.reachable
+      when: not fleet_answer.reachable | default(fleet_question.reachable)

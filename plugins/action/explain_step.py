@@ -10,11 +10,14 @@ import os
 from functools import cached_property
 from typing import Any
 
-from ansible.errors import AnsibleActionFail, AnsibleError
+from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RUN_FAILED
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE, AuditRequest, pack
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot, explain_step
@@ -26,14 +29,16 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.api import read_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import Names, parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.nodes import proxy_params
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.page import render_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.progress import Progress, States
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.progress import Progress
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question, look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_node_name
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import print_report
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NODE_UNREACHABLE, error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import KUBE_PROXY, Variables, audit_options
 
 _SOURCES = ("file", "objects", "api")
 #: The variables that explain.yml passes to options.
@@ -41,7 +46,7 @@ _VARIABLES = {option: f"nodenet_{option}" for option in ("frontend", "via", "con
 
 
 class ActionModule(ActionBase):
-    """Start a question, read a node for it, or follow the connection over the nodes that were read."""
+    """Start a question, read and trace a node for it, or give the answer."""
 
     TRANSFERS_FILES = False
 
@@ -56,7 +61,12 @@ class ActionModule(ActionBase):
         try:
             with no_garbage_collection():
                 progress = Progress.load(options["question"]) if options["question"] else self._start(options)
-                result = self._read(progress, options["read"]) if options["read"] else self._follow(progress)
+                result: dict[str, Any] = self._read(progress, options["read"]) if options["read"] else {}
+                unread = progress.advance(self._host_of, self._params_of)
+                result.update(question=progress.name,
+                              unread=[{"node": node, "host": host} for node, host in unread.items()])
+                if not unread and not options["read"]:
+                    result.update(_answer(progress))
                 progress.save()
         except (NetfilterError, ValueError, OSError) as error:
             # Do not log the cause, which can contain secrets.
@@ -75,7 +85,7 @@ class ActionModule(ActionBase):
         items, notes = self._objects(names, options["cluster"])
         question = look_up(names, items, options["frontend"], options["via"], notes)
         reason = "the source's node was not read" if question.source.node else "the source is outside the cluster"
-        return Progress(question, saves, connect, options["max_nodes"], options["dest"],
+        return Progress(Follower(question), saves, connect, options["max_nodes"], options["dest"],
                         probe={"outcome": "", "detail": reason} if connect else {})
 
     def _objects(self, names: Names, cluster: dict[str, Any]) -> tuple[list[Any], list[str]]:
@@ -96,11 +106,13 @@ class ActionModule(ActionBase):
     def _read(self, progress: Progress, node: str) -> dict[str, Any]:
         result = self._run_on_node("node_audit", request=pack(AuditRequest({}, {}, wanted=STATE)))
         if result.get("failed"):
-            progress.errors[node] = one_line(error_of(result))
-            return {"skipped": True, "msg": progress.errors[node]}
+            reason = one_line(error_of(result))
+            progress.responses[node] = Cause(NODE_UNREACHABLE if result.get("unreachable") else RUN_FAILED,
+                                             f"the node could not be read: {reason}", fix=NODE_UNREACHABLE.fix)
+            return {"skipped": True, "msg": reason}
         progress.responses[node] = result["response"]
-        if progress.connect and node == progress.question.source.node:
-            progress.probe = self._probe(progress.question)
+        if progress.connect and node == progress.follower.question.source.node:
+            progress.probe = self._probe(progress.follower.question)
         return {}
 
     def _probe(self, question: Question) -> dict[str, str]:
@@ -114,26 +126,19 @@ class ActionModule(ActionBase):
             return dict(self._execute_module(module_name=f"metal.nodenet.{module}", module_args=arguments,
                                              task_vars=self._variables))
         except AnsibleError as error:
-            return {"failed": True, "msg": error.message}
+            return {"failed": True, "unreachable": isinstance(error, AnsibleConnectionFailure), "msg": error.message}
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
 
-    def _follow(self, progress: Progress) -> dict[str, Any]:
-        states = States(progress, self._host_of)
-        follower = Follower(progress.question, states.get)
-        paths = follower.paths()
-        result = {"question": progress.name,
-                  "unread": [{"node": node, "host": host} for node, host in states.unread.items()]}
-        if states.unread:
-            return result
-        answer = answer_of(progress.question, paths, follower.notes, progress.probe)
-        lines = format_answer(answer, Display().columns)
-        if progress.dest:
-            os.makedirs(progress.dest, mode=0o700, exist_ok=True)
-            page = os.path.join(progress.dest, "explain.html")
-            write_private(page, render_answer(progress.question, answer).encode())
-            lines.append(f"Report:   {page}")
-        return {**result, "answer": answer.word, "reachable": answer.reachable, "lines": lines, **print_report(lines)}
+    def _params_of(self, node: str) -> ProxyParams:
+        """Return the options of kube-proxy that an audit of this node would get from its variables."""
+        host = self._host_of(node)
+        variables = Variables.of_task(self, self._variables["hostvars"][host] if host else self._variables)
+        options = audit_options(KUBE_PROXY, variables)
+        try:
+            return proxy_params(options.values)
+        except ValueError as error:
+            raise ValueError(f"{node}: {options.name_variables(str(error))}") from None
 
     def _host_of(self, node: str) -> str:
         """Return the host of the play that is this node; empty if there is none."""
@@ -149,3 +154,16 @@ class ActionModule(ActionBase):
     def _node_of(self, host: str) -> str:
         value = self._variables["hostvars"][host].get
         return str(value("node_name") or kubespray_node_name(value) or host)
+
+
+def _answer(progress: Progress) -> dict[str, Any]:
+    """Print the answer, write its page, and return it."""
+    answer = answer_of(progress.follower, progress.probe)
+    lines = format_answer(answer, Display().columns)
+    if progress.dest:
+        os.makedirs(progress.dest, mode=0o700, exist_ok=True)
+        page = os.path.join(progress.dest, "explain.html")
+        write_private(page, render_answer(progress.follower.question, answer).encode())
+        lines.append(f"Report:   {page}")
+    return {"answer": answer.word, "reachable": answer.reachable, "lines": lines, **print_report(lines),
+            "findings": [{**finding.to_json(), "nodes": sorted(nodes)} for finding, nodes in answer.findings.items()]}

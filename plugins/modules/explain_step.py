@@ -14,7 +14,7 @@ author:
   - the metal.nodenet authors (@metal-nodenet)
 description:
   - Follows a connection from a source to a Service, as far as the nodes on its path have been read. It returns the
-    hosts to read next. If there are none, it prints the answer and writes a page.
+    hosts to read next. If there are none, a step without O(read) prints the answer and writes a page.
   - The playbook C(metal.nodenet.explain) runs all steps. They change nothing and leave no file on a node.
 extends_documentation_fragment:
   - ansible.builtin.action_common_attributes
@@ -61,7 +61,7 @@ options:
     description: Continues the question with this RV(question). The options of its first step stay in effect.
     type: str
   read:
-    description: With O(question), only read this node. The task must be delegated to its host.
+    description: With O(question), read and trace this node. The task must be delegated to its host.
     type: str
 attributes:
   check_mode:
@@ -86,24 +86,31 @@ EXAMPLES = r"""
 RETURN = r"""
 question:
   description: Identifies the question until the playbook ends.
-  returned: without O(read)
+  returned: always
   type: str
 unread:
   description: The nodes to read next, each with the keys C(node) and C(host).
-  returned: without O(read)
+  returned: always
   type: list
   elements: dict
 answer:
   description: Whether the nodes let the connection pass. One of V(yes), V(no), V(partly) and V(unknown).
-  returned: if RV(unread) is empty
+  returned: without O(read), if RV(unread) is empty
   type: str
 reachable:
   description: Whether the answer is V(yes), and no real connection has failed.
-  returned: if RV(unread) is empty
+  returned: without O(read), if RV(unread) is empty
   type: bool
+findings:
+  description:
+    - What stops the connection, then what else the checks have found about it. The codes are those of an audit.
+    - Each has the keys C(code), C(severity), C(nodes), C(module), C(subject), C(total), C(evidence) and C(fix).
+  returned: without O(read), if RV(unread) is empty
+  type: list
+  elements: dict
 lines:
   description: The lines that are printed.
-  returned: if RV(unread) is empty
+  returned: without O(read), if RV(unread) is empty
   type: list
   elements: str
 """

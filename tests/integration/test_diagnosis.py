@@ -1,7 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The audit names what breaks services besides kube-proxy's own rules, and raises no alarm about what may be meant."""
+"""The audit names what breaks services besides kube-proxy's own rules, and raises no alarm about what may be meant.
+
+``explain`` gives each outage the same code.
+"""
 
 from __future__ import annotations
 
@@ -14,14 +17,17 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_state
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import diagnosis
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks import delivery
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.conntrack_table import capacity_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from support.audits import alarms, audit_live
+from support.audits import alarms, audit_live, audit_saved
 from support.builders import endpoint, endpoint_slice, kubernetes_node, service
+from support.explain import codes_of, explain
 from support.fleet import Fleet
 from support.kernel_trace import inside
 from support.node import node
@@ -33,6 +39,14 @@ pytestmark = pytest.mark.sampled(every=4)
 LOCAL, REMOTE = "10.244.2.5", "10.245.0.5"
 WEB, FAR, DNS = "default/web:http", "default/far:http", "default/dns:http"
 ALL = [DNS, FAR, WEB]
+#: The clients of an audit, as the source and the frontend that ``explain`` is asked about.
+CLIENTS = [("10.244.1.5", "cluster_ip"), ("node-1", "cluster_ip"), ("198.51.100.7", "node_port"),
+           ("192.0.2.50", "node_port")]
+#: The findings that concern no connection of these clients, by the beginning of their text, with the reason.
+NOT_EXPLAINED = {"delivery is not checked": "the limit of traces concerns only the audit of all services",
+                 "later packets are dropped": "with untracked replies, this happens only to pods of node-2"}
+#: With these codes, new connections still work.
+HARMLESS = ("old-mode", "old-backend", "old-flows", "default-route", "wrong-cluster-cidr")
 
 
 def objects(more=0):
@@ -66,14 +80,31 @@ class Site:
         self.node.exec("sh", "-ec", script.replace("iptables ", "iptables-nft "))
 
     def findings(self, changing=()):
-        """Return the findings by code. They must be the same for the kernel and for its capture."""
+        """Return the findings by code. They must be the same for the kernel, for its capture, and in ``explain``."""
         params = ArgumentSpecValidator(**ARGUMENTS["kube_nat_chains"]).validate(self.options).validated_parameters
         comparison = Comparison(KUBE_NAT_CHAINS, KUBE_NAT_CHAINS.options.from_params(
             {**params, "cluster": self.options["cluster"]}, check_mode=True), self.items)
         found, captured = inside(self.node, lambda: (comparison.diagnose(KernelState(), RunResult(), changing),
                                                      capture(KernelState())))
-        assert comparison.diagnose(CapturedState(json.loads(json.dumps(captured))), RunResult(), changing) == found
+        state = CapturedState(json.loads(json.dumps(captured)))
+        assert comparison.diagnose(state, RunResult(), changing) == found
+        for finding in (finding for finding in found if not finding.evidence.startswith((*NOT_EXPLAINED,))):
+            answers = (self.explain(state, (*finding.subject, FAR)[0], *client) for client in CLIENTS)
+            answer = next((answer for answer in answers if finding.code in codes_of(answer, "node-1")), None)
+            assert answer, f"explain does not report {finding}"
+            assert finding.code in HARMLESS or blames_first_node(answer), answer.details
         return {one.code: one for one in found}
+
+    def explain(self, state, name, source="10.244.1.5", frontend=""):
+        """Return the answer. The path ends at node-2, which has no state."""
+        return explain(self.items, {"node-1": state}.get, source, name, frontend, "node-1",
+                       nodeport_addresses=self.options.get("nodeport_addresses"))
+
+
+def blames_first_node(answer):
+    """Return whether an answer would not be Yes even if all other nodes passed the connection."""
+    return any(path.problem and path.problem.node == "node-1" for path in answer.paths) or (
+        answer.word != "yes" and any(finding.severity == "broken" for finding in answer.findings))
 
 
 @pytest.fixture(params=["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
@@ -123,6 +154,34 @@ def test_outages(site, fault, code, words, services):
     found = site.findings()[code]
     assert (found.severity, list(found.subject)) == ("broken", services)
     assert words in found.evidence
+
+
+@pytest.mark.parametrize("site", ["iptables"], indirect=True)
+def test_a_rule_that_leaves_the_nat_table_is_named(site):
+    site.run("iptables -t nat -N OTHER; iptables -t nat -I PREROUTING -g OTHER")
+    assert not connects(site.pod, "10.96.0.2", 0.2)
+    assert "`-g OTHER` in chain PREROUTING" in site.findings()["diverted"].evidence
+    answer = inside(site.node, lambda: site.explain(KernelState(), FAR))
+    assert ("Rule", "table nat, chain PREROUTING, rule 1: -g OTHER") in answer.details
+
+
+@pytest.mark.parametrize("site", ["iptables"], indirect=True)
+def test_a_check_that_fails_or_lacks_a_part_is_named_and_the_others_run(site, monkeypatch):
+    site.run("iptables -P FORWARD DROP")
+    (site.folder / "node-1.iptables-save").write_text(site.node.save("ipv4"))
+    findings = audit_saved(site.items, site.folder / "node-1", node_name="node-1")["findings"]
+    assert [one["evidence"] for one in findings if one["code"] == "not-diagnosed"] == [
+        "not checked without the node's routes and sysctls and UDP flows: routes to pods, addresses of the node, "
+        "tunnels, reverse paths, UDP flows"]
+
+    site.run("iptables -P FORWARD ACCEPT; iptables -I FORWARD -p udp -j DROP")
+    faulty = Check("luck", of_family=lambda _view: {}["key"], of_hop=lambda _hop: {}["key"])
+    monkeypatch.setattr(diagnosis, "CHECKS", (faulty, *diagnosis.CHECKS))
+    assert {code: one.evidence for code, one in site.findings().items()} == {
+        "not-diagnosed": "ipv4: luck could not be checked: KeyError: 'key'",
+        "blocked": "requests are dropped by the rule `-p udp -j DROP` in chain FORWARD of table filter"}
+    answer = inside(site.node, lambda: site.explain(KernelState(), WEB))
+    assert (answer.word, codes_of(answer, "node-1")) == ("unknown", {"not-diagnosed"})
 
 
 def test_a_certain_cause_is_not_also_noted_as_uncertain(site):
@@ -210,6 +269,9 @@ def test_flows_count_unless_their_service_is_changing(site):
     site.run("conntrack -I -p udp -s 10.244.1.5 -d 10.96.0.3 --sport 4000 --dport 80 -r 10.244.9.9 -q 10.244.1.5 "
              "--reply-port-src 8080 --reply-port-dst 4000 -t 600")
     assert site.findings()["dead-flows"].subject == (DNS,)
+    answers = inside(site.node, lambda: [site.explain(KernelState(), *question) for question in (
+        (DNS,), (DNS, "10.244.1.5", "node_port"), (WEB,))])
+    assert [answer.word for answer in answers] == ["partly", "yes", "yes"]
     assert site.findings(changing={"default/dns"}) == {}
     traced = inside(site.node, lambda: trace_state(KernelState(), {
         "source": "10.244.1.5", "source_port": 4000, "protocol": "udp", "destination": "10.96.0.3",

@@ -8,22 +8,19 @@ from __future__ import annotations
 import json
 from collections.abc import Iterator
 from contextlib import ExitStack
-from functools import cache
 from pathlib import Path
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE, AuditRequest, pack, unpack
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-from ansible_collections.metal.nodenet.plugins.modules import connection_probe, node_audit
+from ansible_collections.metal.nodenet.plugins.modules import connection_probe
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import answer_of, format_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.page import render_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
 from lab import objects
 from lab.network import NUMBERS, create_network
 from support.builders import service
+from support.explain import follow, read_state
 from support.node import Node
 from support.playbooks import run_playbook, write_inventory
 from support.traffic import replying_server, run_server
@@ -59,18 +56,12 @@ def hosts(tmp_path: Path) -> Iterator[Hosts]:
 def _explain(hosts: Hosts, name: str, source: str = "shop/cart", frontend: str = "", via: str = "",
              page: Path | None = None) -> str:
     """Return the lines of the answer, with a real connection if the source is in the cluster."""
-    @cache
-    def state_of(node: str) -> CapturedState:
-        result = hosts[node].run_module(node_audit, {"request": pack(AuditRequest({}, {}, wanted=STATE))})
-        return CapturedState(unpack(result["response"])["state"])
-
     question = look_up(parse_names(source, f"default/{name}"), ITEMS, frontend, via)
-    follower, to = Follower(question, state_of), question.frontend
-    paths = follower.paths()
+    follower, to = follow(question, lambda node: read_state(hosts[node])), question.frontend
     probe = hosts[question.source.node].run_module(connection_probe, {
         "source": question.address, "destination": to.address, "port": to.port, "protocol": to.service.key.protocol,
         "timeout": 1}) if question.source.node else {}
-    answer = answer_of(question, paths, follower.notes, probe)
+    answer = answer_of(follower, probe)
     if page:
         page.write_text(render_answer(question, answer))
     return "\n".join(format_answer(answer, 1000))
@@ -98,21 +89,27 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
 
 
 @pytest.mark.parametrize(("node", "command", "expected"), [
-    ("node2", "iptables-legacy -w -I FORWARD -s 10.244.2.10 -j DROP", ("the reply is dropped", "FORWARD, rule 1")),
+    ("node2", "iptables-legacy -w -I FORWARD -s 10.244.2.10 -j DROP",
+     ("replies are dropped (blocked)", "FORWARD, rule 1")),
     ("node2", "sysctl -w net.ipv4.ip_forward=0", ("forward", "That agrees")),
-    ("node1", "iptables-nft -t nat -F KUBE-SERVICES", ("no rule translates the cluster IP", "That agrees")),
-    ("node1", "iptables-nft -t nat -I PREROUTING -j ACCEPT", ("before it is translated", "That agrees")),
+    ("node1", "iptables-nft -t nat -F KUBE-SERVICES",
+     ("no rule translates the cluster IP (not-delivered)", "That agrees")),
+    ("node1", "iptables-nft -t nat -I PREROUTING -j ACCEPT", ("not translated (diverted)", "That agrees")),
+    ("node1", "iptables-nft -t nat -N OTHER; iptables-nft -t nat -I PREROUTING -g OTHER",
+     ("not translated (diverted)", "PREROUTING, rule 1: -g OTHER", "That agrees")),
+    ("node1", "iptables-nft -t nat -F KUBE-SERVICES; iptables-nft -t nat -A PREROUTING -j ACCEPT",
+     ("(not-delivered)", "That agrees")),
     ("node1", "iptables-nft -t raw -I PREROUTING -j NOTRACK", ("table raw", "That agrees")),
     ("node1", "iptables-nft -t nat -I PREROUTING -j DNAT --to 10.244.2.20", ("not an endpoint", "That agrees")),
     ("node1", "iptables-nft -N cali-fw-a; iptables-nft -A cali-fw-a -j DROP; iptables-nft -I FORWARD -j cali-fw-a",
      ("a network policy stops the request", "That agrees")),
     ("node1", "iptables-nft -I FORWARD -m limit --limit 9/s -j DROP", ("It depends on: -m limit", "no reply")),
-    ("node1", "ip route del 10.244.2.0/24", ("no route to 10.244.2.10 on node2", "no reply")),
-    ("node2", "ip route del 10.244.1.0/24", ("no route to 10.244.1.20 on node1", "no reply")),
+    ("node1", "ip route del 10.244.2.0/24", ("pods of node2 have only the default route", "no reply")),
+    ("node2", "ip route del 10.244.1.0/24", ("pods of node1 have only the default route", "no reply")),
     ("node1", "ip route replace 10.244.2.0/24 via 192.0.2.254", ("does not lead to node2", "no reply")),
     ("node1", "iptables-nft -t nat -I POSTROUTING -j SNAT --to 192.0.2.77", ("replies go to 192.0.2.77", "no reply")),
 ])
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=5)
 def test_a_fault_is_named(hosts: Hosts, node: str, command: str, expected: tuple[str, ...]) -> None:
     hosts[node].exec("sh", "-ec", command)
     _check(_explain(hosts, "web2"), f"Cause:    {node}: ", "Fix: ", *expected)
@@ -132,7 +129,7 @@ def test_one_of_three_endpoints_is_blocked_and_comments_stay_text(hosts: Hosts, 
 def test_replies_bypass_the_first_node_without_masquerading(hosts: Hosts) -> None:
     hosts["node1"].iptables("-t", "nat", "-F", "KUBE-POSTROUTING")
     assert replying_server(hosts["client"], "tcp", "192.0.2.11", 30082) is None
-    _check(_explain(hosts, "web2", CLIENT, via="node1"), "No.", "node1: the request is not masqueraded")
+    _check(_explain(hosts, "web2", CLIENT, via="node1"), "No.", "node1: requests are not masqueraded")
 
 
 @pytest.mark.slow
@@ -144,15 +141,15 @@ def test_a_firewall_blocks_the_tunnel(hosts: Hosts) -> None:
             route replace 10.244.{other}.0/24 via 10.244.{other}.0 dev vx onlink\n""")
     _check(_explain(hosts, "web2"), "Yes.", "That agrees")
     hosts["node1"].iptables("-A", "INPUT", "-p", "udp", "--dport", "8472", "-j", "DROP")
-    _check(_explain(hosts, "web2"), "node1: outer packets of the tunnel vx", "--dport 8472", "That agrees")
+    _check(_explain(hosts, "web2"), "node1: in the tunnel vx", "--dport 8472", "That agrees")
 
 
 def test_an_interface_that_saved_files_lack_gives_no_share(hosts: Hosts, tmp_path: Path) -> None:
     hosts["node1"].iptables("-I", "FORWARD", "-i", "eth7", "-j", "DROP")
     (tmp_path / "node1.iptables-save").write_text(hosts["node1"].save("ipv4"))
     question = look_up(parse_names("shop/cart", "default/web1"), ITEMS)
-    paths = Follower(question, lambda node: SavedState(str(tmp_path / node))).paths()
-    _check(answer_of(question, paths, {}, {}).summary, "It depends on: the source address or an interface on node1")
+    follower = follow(question, lambda node: SavedState(str(tmp_path / node)))
+    _check(answer_of(follower, {}).summary, "It depends on: the source address or an interface on node1")
 
 
 def test_a_probe_uses_only_pods_of_its_node(hosts: Hosts) -> None:
@@ -168,7 +165,7 @@ def test_the_playbook_with_live_unreachable_and_saved_nodes(hosts: Hosts, tmp_pa
                     source="shop/cart", service="default/web2", nodenet_cluster_file=str(tmp_path / "cluster.json"))
     run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_connect=True).ok()
     _check(run.flat, "Answer: Yes.", "That agrees")
-    assert "item=node3" not in run.text
+    assert (run.text.count("(item="), run.text.count("TASK ["), "changed:" in run.text) == (2, 4, False)
 
     inventory = tmp_path / "inventory.yml"
     inventory.write_text(inventory.read_text().replace(hosts["node2"].name, "nodenet-test-absent"))
@@ -178,5 +175,8 @@ def test_the_playbook_with_live_unreachable_and_saved_nodes(hosts: Hosts, tmp_pa
     hosts["node2"].iptables("-I", "FORWARD", "-m", "comment", "--comment", "{{ 7 * 7 }}", "-j", "DROP")
     for name in ("node1", "node2"):
         (tmp_path / f"{name}.iptables-save").write_text(hosts[name].save("ipv4"))
-    run_playbook(tmp_path, "metal.nodenet.explain", nodenet_saves=str(tmp_path)).failed(
-        "Answer: No. Cause: node2:", "{{ 7 * 7 }}")
+    run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_saves=str(tmp_path),
+                       kube_nat_detect_local={"cidrs": ["172.16.0.0/16"]})
+    run.failed("Answer: No. Cause: node2:", "{{ 7 * 7 }}", "Warning: node1: kube-proxy's clusterCIDR 172.16.0.0/16")
+    assert "Origin:" not in run.text
+    assert "<code>blocked</code>" in (tmp_path / ".nodenet/explain.html").read_text()

@@ -23,7 +23,7 @@ def test_a_drop_on_the_node_of_the_endpoint_is_named(lab: Lab) -> None:
     finally:
         lab.exec("node2", "iptables", "-w", "-D", *drop)
     run.failed("Answer: No. Cause: node2:", "-d 10.244.2.0/24 -j DROP", "Fix:")
-    assert "item=node1" not in run.text
+    assert run.text.count("(item=") == 2
     assert "the request fails here" in (lab.home / ".nodenet/explain.html").read_text()
 
     may_not_list_pods = {"impersonate_user": "system:serviceaccount:kube-system:kube-proxy"}

@@ -27,9 +27,9 @@ def audit_request(items, **options):
                         {"0": base64.b64encode(compress_items(items)).decode()})
 
 
-def audit_saved(items, path):
+def audit_saved(items, path, **options):
     """Return the result for saved files."""
-    return audit_node(audit_request(items, saves=str(path)))["modules"]["kube_nat_chains"]
+    return audit_node(audit_request(items, saves=str(path), **options))["modules"]["kube_nat_chains"]
 
 
 def audit_live(one, items, **options):

@@ -38,9 +38,10 @@ fast_checks() {
         molecule/shared/files/packets.py molecule/shared/files/rules.py
     section 'yamllint: style of YAML files'
     yamllint --strict .
-    section 'role_docs.py, plugin_docs.py: the generated pages are up to date'
+    section 'role_docs.py, plugin_docs.py, findings_docs.py: the generated pages are up to date'
     python tests/tools/role_docs.py --check
     python tests/tools/plugin_docs.py --check
+    python tests/tools/findings_docs.py --check
 }
 
 slow_checks() {

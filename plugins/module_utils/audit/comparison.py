@@ -120,7 +120,7 @@ class Comparison(NamedTuple):
             return []
         context = self._context(node)
         try:
-            found = read[0] if read else self._detect(context)
+            found = read[0] if read else self.detect(context)
             return diagnose(found, read[1] if read else cluster_for(found.params, found.objects, []), context, changing)
         except (NetfilterError, ValueError) as error:
             return [NOT_DIAGNOSED.finding(str(error))]
@@ -133,7 +133,8 @@ class Comparison(NamedTuple):
         inherited, explicit = node.facts.get(earlier_runs_fact(self.module.name), ({}, ()))
         return EarlierRuns(inherited, frozenset(explicit))
 
-    def _detect(self, context: RunContext) -> Detection[Any]:
+    def detect(self, context: RunContext) -> Detection[Any]:
+        """Return the options that the node has. Raises ``NetfilterError`` and ``ValueError``."""
         params, earlier = self.params, self._earlier_runs(context.node)
         reason: Message = ""
         if isinstance(params, ProxyParams):
@@ -156,7 +157,7 @@ class Comparison(NamedTuple):
                 "the cluster has Calico, but this node has neither Felix nor its rules, so they are not compared. Set "
                 "node_calico_nat: true to manage them, or false to leave them out"))
             return RunResult()
-        found = with_checked_kinds(self.module, self._detect(context), context)
+        found = with_checked_kinds(self.module, self.detect(context), context)
 
         def carry_out() -> RunResult:
             if not isinstance(found.params, ProxyParams) or found.params.mode != IPVS:

@@ -25,9 +25,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kern
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
-    arrival_interface,
     connect,
     sender,
+    with_interfaces,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import TCP
@@ -45,13 +45,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     ANY,
-    LOOPBACK_INTERFACE,
     Ranges,
-    complement,
     interface_names,
     only,
     single,
-    subtract,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, protocol_number
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.ends import Ending, end_data, trace_summary
@@ -60,8 +57,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.tree impo
 #: The value of ``source`` for a process on the node.
 _THIS_NODE = "node"
 _MOST_ENDS = 4000
-#: The interfaces that can lead to other hosts.
-_OTHER_HOSTS = complement(LOOPBACK_INTERFACE)
 
 
 @dataclass(frozen=True)
@@ -105,15 +100,7 @@ def _trace(node: NodeState, options: TraceOptions) -> dict[str, Any]:
     packets = _packets(options, family)
     if options.source == _THIS_NODE:
         packets = packets._replace(source=sender(rules, packets.destination))
-    from_node = not subtract(packets.source, rules.local)
-    if not from_node:
-        source = subtract(packets.source, rules.received) or packets.source
-        packets = packets._replace(source=source, in_interface=(
-            packets.in_interface if options.in_interface else arrival_interface(rules, source)))
-        if packets.in_interface == ANY:
-            packets = packets._replace(in_interface=_OTHER_HOSTS)
-    if packets.out_interface == ANY and not rules.routing:
-        packets = packets._replace(out_interface=_OTHER_HOSTS)
+    packets, from_node = with_interfaces(rules, packets)
     first = _in_existing_flow(rules, packets) if node.is_live else Branch(packets)
     if first.request:
         notes.append("The packet belongs to an existing flow, so it is translated as before, whatever the rules say")

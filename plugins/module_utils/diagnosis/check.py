@@ -12,13 +12,24 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import only_interface
 
 #: A part of the node state, or one for each address family.
 Need = Union[Part[Any], Mapping[str, Part[Any]]]
+
+
+class Sender(NamedTuple):
+    """A node that passes a request on to another one."""
+
+    node: str
+    #: The name and the details of the interface on which the request leaves, as far as they are known.
+    interface: str
+    link: Link | None
 
 
 class Hop(NamedTuple):
@@ -33,12 +44,20 @@ class Hop(NamedTuple):
     destination_node: str
     #: The node that gets the request next; empty if the path ends here.
     next_node: str
-    previous: Hop | None
+    #: None on the first node.
+    sender: Sender | None
 
     @property
     def view(self) -> NodeView:
         """The node. Its cluster has all Nodes, but only the service port that is asked about."""
         return self.intent.view
+
+    @property
+    def as_sender(self) -> Sender:
+        """This node, as the next one sees it."""
+        name = only_interface(self.exchange.request.branch.packets.out_interface) or ""
+        routing = self.view.rules.routing
+        return Sender(self.view.node_name, name, routing.links.get(name) if routing else None)
 
 
 class Check(NamedTuple):

@@ -9,18 +9,12 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.connection_probe import CONNECTED, FAILED, SILENT
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, UNKNOWN, WORKS, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import (
-    FAILS,
-    UNKNOWN,
-    WORKS,
-    Path,
-    Problem,
-    describe_step,
-    last_step,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path, describe_step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import wrap
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 
@@ -50,20 +44,33 @@ class Answer(NamedTuple):
     details: Sequence[Line]
     notes: Sequence[str]
     paths: Sequence[Path]
+    #: Each with its nodes. Those that stop a path come first.
+    findings: Mapping[Finding, Collection[str]]
 
 
-def answer_of(question: Question, paths: Sequence[Path], notes: Mapping[str, Collection[str]],
-              probe: Mapping[str, str]) -> Answer:
-    """Return the answer. ``notes``: nodes by text. ``probe``: the result of ``connection_probe``, or empty."""
+def answer_of(follower: Follower, probe: Mapping[str, str]) -> Answer:
+    """Return the answer when no node is waiting. ``probe``: the result of ``connection_probe``, or empty."""
+    question, paths, remarks = follower.question, follower.paths, follower.remarks
     word, summary = _summary(paths)
+    details = list(_translation(paths)) if word == YES else []
+    if word == YES and any(finding.severity == BROKEN for finding in remarks):
+        word, details = PARTLY, []
+        summary = f"Not always. New connections reach {_some(path.endpoint for path in paths)}, but others fail."
     reachable = word == YES and probe.get("outcome") != FAILED
     if word == YES and not reachable:
         summary = "The nodes let request and reply pass, but the real connection failed."
+    causes: dict[Cause, set[str]] = {}
+    findings: dict[Finding, set[str]] = {}
+    for node, cause in filter(None, (path.problem for path in paths)):
+        causes.setdefault(cause, set()).add(node)
+        findings.setdefault(cause.finding([question.frontend.service.name]), set()).add(node)
+    notes = {**follower.notes, **{f"{finding.evidence} ({finding.code})": nodes for finding, nodes in remarks.items()
+                                  if finding.severity == NOTE}}
     return Answer(
         word, reachable,
         f"Can {question.source.title} reach {question.frontend.service.name} at its {question.frontend.title}?",
-        summary, [*(_translation(paths) if word == YES else _causes(paths)), *_real(word, probe)],
-        [*question.notes, *(f"{compact_hosts(sorted(nodes))}: {text}" for text, nodes in notes.items())], paths)
+        summary, [*details, *_causes(causes), *_remarks(remarks), *_real(word, probe)],
+        [*question.notes, *(_on_nodes(nodes, text) for text, nodes in notes.items())], paths, {**findings, **remarks})
 
 
 def format_answer(answer: Answer, width: int) -> list[str]:
@@ -78,7 +85,7 @@ def _summary(paths: Sequence[Path]) -> tuple[str, str]:
     working, failing = ([path for path in paths if path.status == status] for status in (WORKS, FAILS))
     reached = _some(path.endpoint for path in working)
     if len(working) == len(paths):
-        nodes = compact_hosts(sorted({hop.node for path in paths for hop in path.hops}))
+        nodes = compact_hosts(sorted({visit.node for path in paths for visit in path.visits}))
         return YES, f"Yes. Request and reply pass {nodes}. Connections reach {reached}."
     if len(failing) == len(paths):
         return NO, "No."
@@ -94,21 +101,30 @@ def _summary(paths: Sequence[Path]) -> tuple[str, str]:
 
 
 def _translation(paths: Sequence[Path]) -> Iterator[Line]:
-    for node, end in paths[0].hops:
-        if last_step(end, DNAT):
-            yield "Rule", f"{node}: {describe_step(last_step(end, DNAT))}"
+    return (("Rule", f"{visit.node}: {describe_step(step)}")
+            for visit in paths[0].visits for step in visit.steps if step.effect == DNAT)
 
 
-def _causes(paths: Iterable[Path]) -> Iterator[Line]:
-    found: dict[Problem, set[str]] = {}
-    for path in paths:
-        if path.problem:
-            found.setdefault(path.problem._replace(node=""), set()).add(path.problem.node)
-    for problem, nodes in list(found.items())[:_MAX_NAMED]:
-        yield "Cause", f"{compact_hosts(sorted(nodes))}: {problem.text}"
-        yield from ((label, text) for label, text in (("Rule", problem.rule), ("Fix", problem.fix)) if text)
-    if len(found) > _MAX_NAMED:
-        yield "Cause", f"{len(found) - _MAX_NAMED} more on the page"
+def _causes(causes: Mapping[Cause, Collection[str]]) -> Iterator[Line]:
+    for cause, nodes in list(causes.items())[:_MAX_NAMED]:
+        yield "Cause", _on_nodes(nodes, f"{cause.text} ({cause.code.name})")
+        if cause.step:
+            yield "Rule", describe_step(cause.step)
+        yield "Fix", cause.fix or cause.code.fix
+    if len(causes) > _MAX_NAMED:
+        yield "Cause", f"{len(causes) - _MAX_NAMED} more on the page"
+
+
+def _remarks(remarks: Mapping[Finding, Collection[str]]) -> Iterator[Line]:
+    for finding, nodes in remarks.items():
+        if finding.severity != NOTE:
+            yield "Cause" if finding.severity == BROKEN else "Warning", _on_nodes(
+                nodes, f"{finding.evidence} ({finding.code})")
+            yield "Fix", finding.fix
+
+
+def _on_nodes(nodes: Collection[str], text: str) -> str:
+    return f"{compact_hosts(sorted(nodes))}: {text}"
 
 
 def _real(word: str, probe: Mapping[str, str]) -> Iterator[Line]:

@@ -1,148 +1,127 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Follows a connection from node to node."""
+"""Follows a connection from node to node. A request is traced when the state of its node is there, and only once."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from typing import Any
+from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_state
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, NOT_DIAGNOSED, UNKNOWN, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.pod_routes import POD_ROUTE
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import UNMASQUERADED
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import NOT_MASQUERADED
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.links import (
-    lost_reply,
-    outer_packets,
-    unusual_route,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import (
-    FAILS,
-    UNKNOWN,
-    End,
-    Hop,
-    Path,
-    Problem,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.problems import find_problem, problem_of, target_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.hops import Request, Way, ways_through
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.nodes import open_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path, Problem, Visit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
 
-_OPEN_FIELDS = "the source address or an interface"
-#: A port that Linux gives to clients. If it were left open, each rule that closes a port could match the reply.
-_SOURCE_PORT = 47123
 
+class _Arrival(NamedTuple):
+    """A request that waits for the state of the node that it has reached."""
 
-class NotRead(Exception):
-    """The state of a node is not available. The arguments are the reason and the fix."""
+    visits: tuple[Visit, ...]
+    request: Request
+    #: The node before has not masqueraded it. That is harmless only if this node routes replies back there.
+    bypass: Problem | None = None
 
 
 class Follower:
-    """Finds all paths of one connection."""
+    """Finds all paths of one connection. Call :meth:`enter` or :meth:`give_up` until no node is ``waiting``."""
 
-    def __init__(self, question: Question, state_of: Callable[[str], NodeState]) -> None:
-        """``state_of`` is called only for nodes that the request reaches, and can raise :class:`NotRead`."""
-        self._question, self._state_of = question, state_of
-        self._traces: dict[object, list[End]] = {}
-        #: What the traces could not take into account, with the nodes.
+    def __init__(self, question: Question) -> None:
+        self.question = question
+        #: What the traces could not take into account, and the findings that stop no path; each with its nodes.
         self.notes: dict[str, set[str]] = {}
+        self.remarks: dict[Finding, set[str]] = {}
+        self._paths: list[Path] = []
+        first = Request(question.address, question.frontend.address, question.frontend.port)
+        self._arrivals = {question.source.node or question.frontend.node: [_Arrival((), first)]}
 
+    @property
+    def waiting(self) -> list[str]:
+        """The nodes that requests have reached, and whose states are needed next."""
+        return list(self._arrivals)
+
+    @property
     def paths(self) -> list[Path]:
-        """Return the paths, those that fail first."""
-        question, frontend = self._question, self._question.frontend
-        packet = {"source": question.address or "node", "destination": frontend.address,
-                  "destination_port": frontend.port, "protocol": frontend.service.key.protocol}
-        found = self._enter((), question.source.node or frontend.node, packet)
-        return sorted(found, key=lambda path: (path.status != FAILS, path.status != UNKNOWN, len(path.assumptions)))
+        """The complete paths, those that fail first."""
+        return sorted(self._paths, key=lambda path: (path.status != FAILS, path.status != UNKNOWN,
+                                                     len(path.assumptions), path.endpoint))
 
-    def _trace(self, node: str, packet: Mapping[str, Any]) -> list[End]:
-        key = (node, *packet.items())
-        if key not in self._traces:
-            result = trace_state(self._state_of(node), {
-                **packet, "source_port": _SOURCE_PORT, "node_addresses": self._question.addresses_of(node)})
-            self._traces[key] = _with_open_fields(result["ends"])
-            for text in result["notes"]:
-                self.notes.setdefault(text, set()).add(node)
-        return self._traces[key]
-
-    def _enter(self, before: tuple[Hop, ...], node: str, packet: Mapping[str, Any]) -> Iterator[Path]:
-        ends: list[End] = []
+    def enter(self, node: str, state: NodeState, params: ProxyParams) -> None:
+        """Trace the requests that wait for a node. ``params``: the options of kube-proxy that the user has set."""
         try:
-            ends = self._trace(node, packet)
-            problem = self._link_problem(before[-1], node) if before else None
-        except NotRead as error:
-            problem = Problem(UNKNOWN, node, *error.args)
+            view, notes, findings = open_node(self.question, node, state, params)
+            # Different ways through the node before can end with the same request.
+            requests = {arrival.request.key: arrival.request for arrival in self._arrivals[node]}
+            ways = {key: list(ways_through(self.question, view, request)) for key, request in requests.items()}
         except NetfilterError as error:
-            problem = Problem(UNKNOWN, node, f"the rules could not be evaluated: {error}", "")
-        if problem:
-            yield self._path((*before, Hop(node, {})), problem)
+            self.give_up(node, Cause(NOT_DIAGNOSED, f"the rules could not be evaluated: {error}"))
             return
-        for end in ends:
-            yield from self._leave((*before, Hop(node, end)), packet)
+        for text in notes:
+            self._note(node, text)
+        for finding in findings:
+            self.remarks.setdefault(finding, set()).add(node)
+        for visits, request, bypass in self._arrivals.pop(node):
+            if bypass and not self._routes_back(view, request, bypass.node):
+                cause = bypass.cause if view.rules.routing else bypass.cause._replace(outcome=UNKNOWN)
+                self._end((*visits, Visit(node)), Problem(bypass.node, cause))
+                continue
+            for way in ways[request.key]:
+                self._leave((*visits, way.visit), way)
 
-    def _leave(self, hops: tuple[Hop, ...], packet: Mapping[str, Any]) -> Iterator[Path]:
-        question, (node, end) = self._question, hops[-1]
-        endpoint = question.endpoints.get(target_of(end))
-        owner = question.node_with(end["destination"]) or (endpoint.node_name if endpoint else "")
-        problem = find_problem(question, hops[-1], self._state_of(node)) or self._route_problem(hops[-1], packet, owner)
-        following = question.node_with(end["gateway"]) or owner
-        if problem or end["local"] or following == node:
-            yield self._path(hops, problem)
-        elif not following:
-            self._note(node, f"The endpoint {target_of(end)} is on no known node, so the path ends here")
-            yield self._path(hops, None)
-        elif any(hop.node == following and target_of(hop.end) == target_of(end) for hop in hops):
-            yield self._path(hops, Problem(FAILS, node, f"the route to {end['destination']} leads back to {following}",
-                                           "Correct the routes of both nodes"))
-        else:
-            if end["gateway"] and not question.node_with(end["gateway"]):
-                self._note(node, f"The gateway {end['gateway']} is assumed to lead to {following}")
-            yield from self._enter(hops, following, {
-                **packet, "source": end["source"] or self._own_address(node), "destination": end["destination"],
-                "destination_port": end["destination_port"]})
+    def give_up(self, node: str, cause: Cause) -> None:
+        """End the paths that wait for a node whose state is not available."""
+        for visits, _request, bypass in self._arrivals.pop(node):
+            if bypass:
+                self._remark(bypass.node, bypass.cause)
+            self._end((*visits, Visit(node)), Problem(node, cause._replace(outcome=UNKNOWN)))
 
-    def _own_address(self, node: str) -> str | None:
-        self._note(node, "The request is assumed to leave with the primary address of the node")
-        return next(iter(self._question.addresses_of(node)), None)
+    def _routes_back(self, view: NodeView, request: Request, node: str) -> bool:
+        routing = view.rules.routing
+        return bool(routing and request.source and self.question.node_with(
+            routing.route_to(network_ranges(request.source)).gateway) == node)
 
-    def _route_problem(self, hop: Hop, packet: Mapping[str, Any], owner: str) -> Problem | None:
-        question, state = self._question, self._state_of(hop.node)
-        if question.source.node and packet["source"] == question.address:
-            back = unusual_route(question, hop.node, state, question.address, question.source.node)
-            if back:
-                return back._replace(direction="reply")
-        return unusual_route(question, hop.node, state, hop.end["destination"], owner) if owner else None
+    def _leave(self, visits: tuple[Visit, ...], way: Way) -> None:
+        node, following, cause, bypass = way.visit.node, way.next_node, way.cause, None
+        for remark in way.remarks:
+            self._remark(node, remark)
+        if cause and cause.code in (UNMASQUERADED, NOT_MASQUERADED) and following:
+            bypass, cause = Problem(node, cause), None
+        if not cause and any(visit.node == following and visit.target == way.visit.target for visit in visits):
+            cause = Cause(POD_ROUTE, f"the route to {way.leaving.destination} leads back to {following}",
+                          fix="Correct the routes of both nodes")
+        if cause or not following:
+            if not cause and not way.is_local and not self._node_of(way.visit.target):
+                self._note(node, f"The endpoint {way.visit.target} is on no known node, so the path ends here")
+            self._end(visits, Problem(node, cause) if cause else None)
+            return
+        if way.visit.gateway and not self.question.node_with(way.visit.gateway):
+            self._note(node, f"The gateway {way.visit.gateway} is assumed to lead to {following}")
+        request = way.leaving
+        if not request.source:
+            self._note(node, "The request is assumed to leave with the primary address of the node")
+            request = request._replace(source=next(iter(self.question.addresses_of(node)), ""))
+        self._arrivals.setdefault(following, []).append(_Arrival(visits, request, bypass))
 
-    def _link_problem(self, hop: Hop, following: str) -> Problem | None:
-        return self._tunnel_problem(hop, following) or lost_reply(
-            self._question, hop, self._state_of(hop.node), self._state_of(following))
-
-    def _tunnel_problem(self, hop: Hop, following: str) -> Problem | None:
-        tunnel = hop.end["out_interface"]
-        for node, packet in outer_packets(self._question, hop.node, self._state_of(hop.node), tunnel, following):
-            ends = self._trace(node, packet)
-            # Each direction of a tunnel is a flow of its own, without replies.
-            stopped = [end for end in ends if end["cause"] and end["cause"]["direction"] == "request"]
-            if stopped:
-                problem = problem_of(Hop(node, stopped[0]))
-                return problem._replace(
-                    status=problem.status if len(stopped) == len(ends) else UNKNOWN,
-                    text=f"outer packets of the tunnel {tunnel} from {packet['source']}: {problem.text}")
-        return None
+    def _node_of(self, target: str) -> str:
+        endpoint = self.question.endpoints.get(target)
+        return endpoint.node_name if endpoint else ""
 
     def _note(self, node: str, text: str) -> None:
         self.notes.setdefault(text, set()).add(node)
 
-    def _path(self, hops: tuple[Hop, ...], problem: Problem | None) -> Path:
-        found = (self._question.endpoints.get(target_of(hop.end)) for hop in reversed(hops) if hop.end)
-        endpoint = next(filter(None, found), None)
-        title = f"{self._question.pods.get(endpoint.ip, '')} {endpoint.target}".lstrip() if endpoint else ""
-        return Path(hops, title, problem)
+    def _remark(self, node: str, cause: Cause) -> None:
+        self.remarks.setdefault(cause.finding([self.question.frontend.service.name]), set()).add(node)
 
-
-def _with_open_fields(ends: list[End]) -> list[End]:
-    """Add an assumption to ends that differ by a field that the packet leaves open. Their shares exceed 100 %."""
-    shares = [end["percent"] for end in ends if not any(one["matches"] for one in end["assumptions"])]
-    # Each share is rounded to one decimal.
-    if sum(shares) <= 100 + 0.1 * len(shares):
-        return ends
-    return [{**end, "assumptions": [*end["assumptions"], {"condition": _OPEN_FIELDS, "matches": None}]} for end in ends]
+    def _end(self, visits: tuple[Visit, ...], problem: Problem | None) -> None:
+        endpoint = next(filter(None, (self.question.endpoints.get(visit.target) for visit in reversed(visits))), None)
+        title = f"{self.question.pods.get(endpoint.ip, '')} {endpoint.target}".lstrip() if endpoint else ""
+        self._paths.append(Path(visits, title, problem))

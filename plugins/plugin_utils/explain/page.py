@@ -8,18 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, WORKS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import Answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import (
-    FAILS,
-    WORKS,
-    Hop,
-    Path,
-    Problem,
-    describe_step,
-    last_step,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.problems import target_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path, Problem, Visit, describe_step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_template
 
@@ -48,38 +39,38 @@ def render_answer(question: Question, answer: Answer) -> str:
 def _boxes(question: Question, path: Path) -> Iterator[Box]:
     yield Box(question.source.title, [f"from {question.address or 'the node'}", f"to {question.frontend.title}"])
     problem = path.problem
-    at = max(index for index, hop in enumerate(path.hops) if not problem or hop.node == problem.node)
-    for index, hop in enumerate(path.hops):
+    at = max(index for index, visit in enumerate(path.visits) if not problem or visit.node == problem.node)
+    for index, visit in enumerate(path.visits):
         own = problem if index == at else None
-        status = own.status if own else WORKS if hop.end else _UNREACHED
-        yield Box(hop.node, list(_lines(hop, own)), status, index <= at, not problem)
+        status = own.cause.outcome if own else WORKS if visit.target else _UNREACHED
+        yield Box(visit.node, list(_lines(visit, own)), status, index <= at, not problem)
     if path.endpoint:
         # A path is not followed beyond a node that stops the reply.
-        arrives = not problem or (problem.direction == "reply" and any(
+        arrives = not problem or (problem.cause.in_reply and any(
             one.node_name == problem.node and path.endpoint.split()[-1] == one.target
             for one in question.endpoints.values()))
         yield Box("endpoint", path.endpoint.split(), "" if arrives else _UNREACHED, arrives, arrives)
 
 
-def _lines(hop: Hop, problem: Problem | None) -> Iterator[str]:
-    end = hop.end
-    interfaces = [f"{word} {end[key]}" for word, key in (
-        ("in", "in_interface"), ("out", "out_interface"), ("via", "gateway")) if end.get(key)]
+def _lines(visit: Visit, problem: Problem | None) -> Iterator[str]:
+    interfaces = [f"{word} {name}" for word, name in (
+        ("in", visit.in_interface), ("out", visit.out_interface), ("via", visit.gateway)) if name]
     if interfaces:
         yield ", ".join(interfaces)
-    if last_step(end, DNAT):
-        yield f"new destination {target_of(end)}"
-    if end.get("masqueraded"):
-        yield f"new source {end['source'] or 'of the node'}"
-    if problem:
-        yield f"the {problem.direction} fails here" if problem.status == FAILS else "result unknown"
+    if visit.is_translated:
+        yield f"new destination {visit.target}"
+    if visit.new_source:
+        yield f"new source {visit.new_source}"
+    if problem and problem.cause.outcome == FAILS:
+        yield f"the {'reply' if problem.cause.in_reply else 'request'} fails here"
+    elif problem:
+        yield "result unknown"
 
 
 def _rules(path: Path) -> Iterator[tuple[str, list[tuple[str, bool]]]]:
     """Yield a title and the matching rules for each node and direction, each rule with whether it is the cause."""
-    for direction, key, hops in (("Request", "steps", path.hops), ("Reply", "reply_steps", path.hops[::-1])):
-        for node, end in hops:
-            cause = path.problem.rule if path.problem and path.problem.node == node else ""
-            texts = [describe_step(step) for step in end.get(key, ()) if not step["mismatch"]]
-            if texts:
-                yield f"{direction} on {node}", [(text, text == cause) for text in texts]
+    for title, node, steps in (*(("Request", visit.node, visit.steps) for visit in path.visits),
+                               *(("Reply", visit.node, visit.reply_steps) for visit in reversed(path.visits))):
+        deciding = path.problem.cause.step if path.problem and path.problem.node == node else None
+        if steps:
+            yield f"{title} on {node}", [(describe_step(step), step == deciding) for step in steps]

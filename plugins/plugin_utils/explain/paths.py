@@ -1,43 +1,50 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The paths that a connection can take, as data."""
+"""The paths that a connection can take, as data that outlasts the states of the nodes."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Mapping
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from typing import NamedTuple
 
-WORKS, FAILS, UNKNOWN = "works", "fails", "unknown"
-#: One of the ``ends`` of the module ``packet_trace``.
-End = Mapping[str, Any]
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import WORKS, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Step
 
 
 class Problem(NamedTuple):
     """Why a path fails, or why its result is unknown."""
 
-    status: str
     node: str
-    text: str
-    fix: str
-    #: The deciding rule with its table and chain, if there is one.
-    rule: str = ""
-    direction: str = "request"
+    cause: Cause
 
 
-class Hop(NamedTuple):
-    """What one node does with request and reply."""
+class Visit(NamedTuple):
+    """What one node does with request and reply. A node that was not traced has only its name."""
 
     node: str
-    #: Empty if the node was not traced.
-    end: End
+    #: Address and port with which the request leaves, such as ``10.244.1.11:8080``.
+    target: str = ""
+    is_translated: bool = False
+    #: Empty if the source is kept.
+    new_source: str = ""
+    in_interface: str = ""
+    out_interface: str = ""
+    gateway: str = ""
+    #: The part of the connections that random choices send this way.
+    share: float = 1.0
+    #: The conditions that cannot be evaluated, and whether they are true on this way; None for open fields.
+    assumptions: Sequence[tuple[str, bool | None]] = ()
+    #: The rules that match.
+    steps: Sequence[Step] = ()
+    reply_steps: Sequence[Step] = ()
 
 
 class Path(NamedTuple):
     """The nodes that a part of the connections passes."""
 
-    hops: tuple[Hop, ...]
+    visits: tuple[Visit, ...]
     #: Such as ``web-1 10.244.1.11:8080``; empty if no endpoint was selected.
     endpoint: str
     problem: Problem | None
@@ -45,29 +52,22 @@ class Path(NamedTuple):
     @property
     def status(self) -> str:
         """``works``, ``fails`` or ``unknown``."""
-        return self.problem.status if self.problem else WORKS
+        return self.problem.cause.outcome if self.problem else WORKS
 
     @property
     def percent(self) -> float:
         """The share that follows from random choices."""
-        return 100.0 * math.prod(float(hop.end["percent"]) / 100 for hop in self.hops if hop.end)
+        return 100.0 * math.prod(visit.share for visit in self.visits)
 
     @property
     def assumptions(self) -> list[tuple[str, bool | None]]:
-        """The conditions that cannot be evaluated, and whether they are true on this path; None for fields."""
-        return [(f"{one['condition']} on {hop.node}", one["matches"])
-                for hop in self.hops for one in hop.end.get("assumptions", ())]
+        """Those of all visits, each with its node."""
+        return [(f"{text} on {visit.node}", matches) for visit in self.visits for text, matches in visit.assumptions]
 
 
-def last_step(end: End, *effects: str) -> Mapping[str, Any]:
-    """Return the last rule of request and reply that had one of these effects; empty if none had."""
-    steps = [*end.get("steps", ()), *end.get("reply_steps", ())]
-    return next((one for one in reversed(steps) if one["table"] and one["effect"] in effects), {})
-
-
-def describe_step(step: Mapping[str, Any]) -> str:
-    """Return a rule with its table, chain and position; empty for an empty step."""
-    if not step or not step["table"]:
-        return str(step.get("rule", ""))
-    position = f", rule {step['position']}" if step["position"] else ", policy"
-    return f"table {step['table']}, chain {step['chain']}{position}: {step['rule']}"
+def describe_step(step: Step | None) -> str:
+    """Return a rule with its table, chain and position; empty for no step."""
+    if step is None or not step.table:
+        return step.rule if step else ""
+    position = f"rule {step.position}" if step.position else "policy"
+    return f"table {step.table}, chain {step.chain}, {position}: {step.rule}"

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Keeps a question and the nodes that were read for it from one task of the playbook to the next."""
+"""Keeps a question and its paths from one task of the playbook to the next."""
 
 from __future__ import annotations
 
@@ -11,12 +11,14 @@ from dataclasses import dataclass, field
 from uuid import UUID, uuid4
 
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import NotRead
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
 
@@ -25,15 +27,14 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results impor
 class Progress:
     """Its file is in Ansible's private temporary directory, and lasts only as long as the run."""
 
-    question: Question
+    follower: Follower
     #: The options of ``explain_step``.
     saves: str | None
     connect: bool
     max_nodes: int
     dest: str | None
-    #: By node: its packed response, or why it could not be read.
-    responses: dict[str, str] = field(default_factory=dict)
-    errors: dict[str, str] = field(default_factory=dict)
+    #: By node: its packed response, or why it could not be read. A path can return to a node.
+    responses: dict[str, str | Cause] = field(default_factory=dict)
     #: The result of ``connection_probe``.
     probe: dict[str, str] = field(default_factory=dict)
     name: str = field(default_factory=lambda: uuid4().hex)
@@ -51,39 +52,36 @@ class Progress:
             raise ValueError(f"question: {short_repr(name)} is not the result of an earlier step") from None
         return found
 
+    def advance(self, host_of: Callable[[str], str], params_of: Callable[[str], ProxyParams]) -> dict[str, str]:
+        """Follow the connection as far as the states of nodes are there. Return the hosts to read next, by node."""
+        unread: dict[str, str] = {}
+        while node := next((node for node in self.follower.waiting if node not in unread), ""):
+            if self.saves or node in self.responses:
+                state = self._state(node)
+                if isinstance(state, Cause):
+                    self.follower.give_up(node, state)
+                else:
+                    self.follower.enter(node, state, params_of(node))
+            elif len(self.responses) + len(unread) >= self.max_nodes:
+                self.follower.give_up(node, Cause(
+                    NOT_DIAGNOSED, f"not read, because nodenet_max_nodes is {self.max_nodes}",
+                    fix="Increase nodenet_max_nodes"))
+            elif host := host_of(node):
+                unread[node] = host
+            else:
+                self.follower.give_up(node, Cause(
+                    NOT_DIAGNOSED, "the node is not among the hosts of this run",
+                    fix="Add it to the inventory and to --limit. If its host has another name, set node_name"))
+        return unread
 
-class States:
-    """Provides the states of nodes, and collects the nodes that have to be read first."""
-
-    def __init__(self, progress: Progress, host_of: Callable[[str], str]) -> None:
-        self._progress, self._host_of = progress, host_of
-        self._states: dict[str, NodeState] = {}
-        #: Hosts by node.
-        self.unread: dict[str, str] = {}
-
-    def get(self, node: str) -> NodeState:
-        """Return the state of a node. Raises ``NotRead``."""
-        if node not in self._states:
-            self._states[node] = self._open(node)
-        return self._states[node]
-
-    def _open(self, node: str) -> NodeState:
-        progress = self._progress
-        if progress.saves:
-            saved = find_node(progress.saves, node)
-            if not saved.files:
-                raise NotRead(f"{progress.saves} has no files of this node", "Save its rules there")
-            return saved.state()
-        if node in progress.responses:
-            return CapturedState(unpack(progress.responses[node])["state"])
-        if node in progress.errors:
-            raise NotRead(f"the node could not be read: {progress.errors[node]}",
-                          "Check the address of the node, SSH and the user")
-        if len(progress.responses) + len(progress.errors) + len(self.unread) >= progress.max_nodes:
-            raise NotRead(f"not read, because nodenet_max_nodes is {progress.max_nodes}", "Increase nodenet_max_nodes")
-        host = self._host_of(node)
-        if not host:
-            raise NotRead("the node is not among the hosts of this run",
-                          "Add it to the inventory and to --limit. If its host has another name, set node_name")
-        self.unread[node] = host
-        raise NotRead("the node has not been read yet", "")
+    def _state(self, node: str) -> NodeState | Cause:
+        """Return the state of a node that was saved or read, or why there is none."""
+        if not self.saves:
+            response = self.responses[node]
+            return response if isinstance(response, Cause) else CapturedState(unpack(response)["state"])
+        try:
+            saved = find_node(self.saves, node)
+            return saved.state() if saved.files else Cause(
+                NOT_DIAGNOSED, f"{self.saves} has no files of this node", fix="Save its rules there")
+        except NetfilterError as error:
+            return Cause(NOT_DIAGNOSED, f"the rules could not be evaluated: {error}")

@@ -10,6 +10,14 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import KubernetesObject
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, kinds_read
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import (
+    CLUSTER_IP,
+    EXTERNAL_IP,
+    LOAD_BALANCER_IP,
+    NODE_PORT,
+    frontends_of,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import pool_networks
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
     Cluster,
     Node,
@@ -29,14 +37,13 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.source import Source, find_source, objects_of
 
-CLUSTER_IP, NODE_PORT, LOAD_BALANCER, EXTERNAL_IP = "cluster_ip", "node_port", "load_balancer", "external_ip"
-#: In the order in which a source outside the cluster prefers them.
-_FRONTENDS = {LOAD_BALANCER: "load balancer IP", EXTERNAL_IP: "external IP", NODE_PORT: "node port",
-              CLUSTER_IP: "cluster IP"}
+#: The values of the option ``frontend``, in the order in which a source outside the cluster prefers them.
+_OPTIONS = {LOAD_BALANCER_IP: "load_balancer", EXTERNAL_IP: "external_ip", NODE_PORT: "node_port",
+            CLUSTER_IP: "cluster_ip"}
 
 
-class Frontend(NamedTuple):
-    """An address and port that clients connect to."""
+class AskedFrontend(NamedTuple):
+    """A ``Frontend`` with its service port."""
 
     kind: str
     address: str
@@ -49,22 +56,30 @@ class Frontend(NamedTuple):
     @property
     def title(self) -> str:
         """Such as ``cluster IP 10.96.0.80:80/tcp``."""
-        return f"{_FRONTENDS[self.kind]} {with_port(self.address, self.port)}/{self.service.key.protocol}"
+        return f"{self.kind} {with_port(self.address, self.port)}/{self.service.key.protocol}"
 
 
 class Question(NamedTuple):
     """A connection to explain."""
 
     source: Source
-    frontend: Frontend
+    frontend: AskedFrontend
     #: By address and port.
     endpoints: Mapping[str, Endpoint]
     #: The names of the endpoints' pods by address.
     pods: Mapping[str, str]
-    nodes: Mapping[str, Node]
+    #: All Nodes, and only the service port that is asked about.
+    cluster: Cluster
+    #: The networks of Calico's pools, if the input has them.
+    pools: Sequence[str]
     notes: Sequence[str]
     #: False if EndpointSlices were not read.
     knows_endpoints: bool = True
+
+    @property
+    def nodes(self) -> Mapping[str, Node]:
+        """The Nodes by name."""
+        return self.cluster.nodes
 
     @property
     def address(self) -> str:
@@ -100,7 +115,7 @@ def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "
     selected = _select(offered, frontend, source)
     if via and source.node not in ("", via) and selected.kind != NODE_PORT:
         raise ValueError(f"via: {source.title} does not use {via} for the {selected.title}. Select the frontend "
-                         f"{NODE_PORT}")
+                         f"{_OPTIONS[NODE_PORT]}")
     if not source.node and not selected.node:
         raise ValueError(f"source: {source.title} belongs to no pod, and the cluster has no Node at which it arrives")
     if not source.node and not via:
@@ -110,8 +125,9 @@ def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "
     knows_endpoints = "EndpointSlice" in kinds_read(items)
     if not knows_endpoints:
         notes.append(describe_missing("The input", ["EndpointSlice"], items))
-    return Question(source, selected, {one.target: one for one in endpoints}, pod_names(slices), cluster.nodes, notes,
-                    knows_endpoints)
+    return Question(source, selected, {one.target: one for one in endpoints}, pod_names(slices),
+                    cluster._replace(ports={selected.family: (selected.service,)}),
+                    pool_networks(raw for raw in items if isinstance(raw, dict)), notes, knows_endpoints)
 
 
 def _ports(service: KubernetesObject, cluster: Cluster, asked: str, notes: list[str]) -> list[tuple[str, ServicePort]]:
@@ -135,27 +151,25 @@ def _ports(service: KubernetesObject, cluster: Cluster, asked: str, notes: list[
     return [(family, port) for family, port in ports if port.key == keys[0]]
 
 
-def _frontends(cluster: Cluster, family: str, port: ServicePort, via: str, source: Source) -> Iterator[Frontend]:
+def _frontends(cluster: Cluster, family: str, port: ServicePort, via: str, source: Source) -> Iterator[AskedFrontend]:
     """Yield all frontends of a service port, with the node port of the default node before those of the others."""
     ready = {one.node_name for one in cluster.endpoints[family].get(port.key, ()) if one.ready}
     nodes = [via] if via else sorted(cluster.nodes, key=lambda name: (name != source.node, name not in ready, name))
     owners = {address: name for name in nodes for address in cluster.nodes[name].addresses
               if family_of(address) == family}
-    for kind, addresses in ((CLUSTER_IP, [port.cluster_ip]), (LOAD_BALANCER, port.load_balancer_vips),
-                            (EXTERNAL_IP, port.external_ips), (NODE_PORT, owners if port.node_port else ())):
-        for address in addresses:
-            yield Frontend(kind, address, port.node_port if kind == NODE_PORT else port.port,
-                           owners.get(address) or next(iter(nodes), ""), family, port)
+    for frontend in frontends_of(port, owners):
+        yield AskedFrontend(*frontend, owners.get(frontend.address) or next(iter(nodes), ""), family, port)
 
 
-def _select(offered: Sequence[Frontend], asked: str, source: Source) -> Frontend:
+def _select(offered: Sequence[AskedFrontend], asked: str, source: Source) -> AskedFrontend:
     name = offered[0].service.name
-    matching = [one for one in offered if asked in ("", one.kind) or canonical(asked) == one.address]
+    matching = [one for one in offered if asked in ("", _OPTIONS[one.kind]) or canonical(asked) == one.address]
     if not matching:
-        choices = dict.fromkeys(one.kind if one.kind == NODE_PORT else f"{one.kind} {one.address}" for one in offered)
+        choices = dict.fromkeys(_OPTIONS[one.kind] + ("" if one.kind == NODE_PORT else f" {one.address}")
+                                for one in offered)
         raise ValueError(f"frontend: {name} has no frontend {short_repr(asked)}. It has: {', '.join(choices)}")
     usable = [one for one in matching if not source.addresses or one.family in map(family_of, source.addresses)]
     if not usable:
         raise ValueError(f"source: {source.title} has no {matching[0].family} address, which the {matching[0].title} "
                          f"of {name} needs")
-    return usable[0] if source.node else min(usable, key=lambda one: list(_FRONTENDS).index(one.kind))
+    return usable[0] if source.node else min(usable, key=lambda one: list(_OPTIONS).index(one.kind))

@@ -31,7 +31,8 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
 def _of_hop(hop: Hop) -> Iterator[Cause]:
     request = hop.exchange.request
     if request.branch.original:
-        yield from _cluster_cidr(hop.view)
+        # Without an endpoint that is a pod, the networks of pods may be unknown, because Calico ignores pod CIDRs.
+        yield from _cluster_cidr(hop.view) if hop.view.pod_endpoints else ()
     elif hop.intent.frontend_kind == NODE_PORT and hop.destination_node == hop.view.node_name and (
             hop.sent.destination_port[0] == hop.intent.port.node_port):
         yield from _node_port_addresses(hop.view)

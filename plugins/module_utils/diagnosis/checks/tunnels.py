@@ -27,7 +27,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     ANY,
     contains,
-    only_interface,
     union,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
@@ -38,8 +37,9 @@ _SAMPLE = 4
 
 
 def _of_family(view: NodeView) -> Iterator[Finding]:
+    links = view.rules.routing.links if view.rules.routing else {}
     for name in sorted({name for route in view.pod_routes if route.gateway for name in route.interfaces}):
-        for cause in _stopped(view, name, _tunnel(view, name), list(islice(view.cluster.nodes, _SAMPLE))):
+        for cause in _stopped(view, name, links.get(name), islice(view.cluster.nodes, _SAMPLE)):
             # A rule about single peers or ports is probably intended.
             if cause.code == BLOCKED and cause.outcome == FAILS:
                 carried = union(network_ranges(route.network) for route in view.pod_routes if name in route.interfaces)
@@ -48,25 +48,19 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
 
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:
-    links = [(hop.previous, hop.previous.view.node_name)] if hop.previous else []
+    links = [(hop.sender, hop.sender.node)] if hop.sender else []
     if hop.next_node:
-        links.append((hop, hop.next_node))
+        links.append((hop.as_sender, hop.next_node))
     for sending, peer in links:
-        name = only_interface(sending.exchange.request.branch.packets.out_interface) or ""
-        for cause in _stopped(hop.view, name, _tunnel(sending.view, name), [peer]):
-            yield _if_sure(hop.view, cause)
-
-
-def _tunnel(view: NodeView, name: str) -> Link | None:
-    link = view.rules.routing.links.get(name) if view.rules.routing else None
-    return link if link and link.kind in ("vxlan", "ipip") else None
+        yield from (_if_sure(hop.view, cause) for cause in _stopped(hop.view, sending.interface, sending.link, [peer]))
 
 
 def _stopped(view: NodeView, name: str, tunnel: Link | None, peers: Iterable[str]) -> Iterator[Cause]:
     """Yield a cause for each direction in which outer packets do not pass this node. It fails if none passes."""
-    if tunnel is None:
+    if tunnel is None or tunnel.kind not in ("vxlan", "ipip"):
         return
-    rules, nodes = view.rules, [view.cluster.nodes[peer] for peer in peers if peer != view.node_name]
+    rules = view.rules
+    nodes = [view.cluster.nodes[peer] for peer in peers if peer != view.node_name and peer in view.cluster.nodes]
     addresses = [network_ranges(node.node_ips[view.family]) for node in nodes if view.family in node.node_ips]
     protocol, title = ("udp", f"VXLAN, UDP port {tunnel.port}") if tunnel.port else ("ipip", "IP in IP")
     for outgoing in (False, True):

@@ -21,12 +21,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
     NEW,
     SOURCE,
     Branch,
+    Packets,
     Step,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     ANY,
+    LOOPBACK_INTERFACE,
     NO_INTERFACE,
     Ranges,
+    complement,
     interface_names,
     intersect,
     only,
@@ -39,6 +42,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits i
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK
 
 _WITH_REPLIES = (TCP, single(17), single(132))
+#: The interfaces that can lead to other hosts.
+_OTHER_HOSTS = complement(LOOPBACK_INTERFACE)
 
 
 class Exchange(NamedTuple):
@@ -121,6 +126,18 @@ def arrival_interface(rules: RuleSet, source: Ranges) -> Ranges:
     """Return the interface that leads to a single source; any interface if that is not known."""
     route = rules.routing.route_to(source) if rules.routing and only(source) is not None else NO_ROUTE
     return interface_names(route.interfaces[0]) if route.type == UNICAST and route.interfaces else ANY
+
+
+def with_interfaces(rules: RuleSet, packets: Packets) -> tuple[Packets, bool]:
+    """Return packets with the interfaces that they can have if none is given, and whether this node sends them."""
+    from_node = not subtract(packets.source, rules.local)
+    if not from_node:
+        source = subtract(packets.source, rules.received) or packets.source
+        arrival = arrival_interface(rules, source) if packets.in_interface == ANY else packets.in_interface
+        packets = packets._replace(source=source, in_interface=_OTHER_HOSTS if arrival == ANY else arrival)
+    if packets.out_interface == ANY and not rules.routing:
+        packets = packets._replace(out_interface=_OTHER_HOSTS)
+    return packets, from_node
 
 
 def _combine(request: End, ways: Sequence[tuple[End, ...]]) -> list[Exchange]:

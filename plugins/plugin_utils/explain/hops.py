@@ -1,0 +1,164 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Traces a request through one node, and asks the judge and the checks about each way that it takes."""
+
+from __future__ import annotations
+
+from collections.abc import Hashable, Iterator, Sequence
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, WORKS, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Hop, Sender
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import (
+    NODE_ITSELF,
+    OTHER_NODES,
+    OUTSIDE,
+    PODS,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import hop_causes
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent, endpoint_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import conditional, judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import REMOTE_POD, NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
+    Exchange,
+    connect,
+    sender,
+    with_interfaces,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    Ranges,
+    only,
+    only_interface,
+    single,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
+    address_number,
+    network_ranges,
+    protocol_number,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import with_port
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Visit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
+
+_OPEN_FIELDS = "the source address or an interface"
+#: A port that Linux gives to clients. If it were left open, each rule that closes a port could match the reply.
+_SOURCE_PORT = 47123
+
+
+class Request(NamedTuple):
+    """The first packet of the connection, as it reaches a node."""
+
+    #: Empty for a process on the node, whose address follows from the route.
+    source: str
+    destination: str
+    port: int
+    #: None on the first node.
+    sender: Sender | None = None
+
+    @property
+    def key(self) -> Hashable:
+        """What equal requests have in common."""
+        return self.source, self.destination, self.port, self.sender and (self.sender.node, self.sender.interface)
+
+
+class Way(NamedTuple):
+    """One way of a request through a node."""
+
+    visit: Visit
+    #: Why it ends here without success.
+    cause: Cause | None
+    #: What the checks have found that does not stop it.
+    remarks: Sequence[Cause]
+    is_local: bool
+    #: The node that gets it next, or empty, and the request as it leaves. Its source is empty if that is unknown.
+    next_node: str
+    leaving: Request
+
+
+def ways_through(question: Question, view: NodeView, request: Request) -> Iterator[Way]:
+    """Yield all ways. Raises ``NetfilterError``."""
+    rules, destination = view.rules, network_ranges(request.destination)
+    sent, from_node = with_interfaces(rules, Packets(
+        network_ranges(request.source) if request.source else sender(rules, destination), destination,
+        single(protocol_number(question.frontend.service.key.protocol)), single(_SOURCE_PORT), single(request.port),
+        state=NEW))
+    exchanges = connect(rules, Branch(sent), from_node, all_steps=True)
+    client_kind = _client_kind(question, request, from_node)
+    hops = [_hop(question, view, request, client_kind, sent, exchange) for exchange in exchanges]
+    verdicts = [judge(hop.exchange, hop.intent) for hop in hops]
+    working = {_target(hop) for hop, verdict in zip(hops, verdicts) if not verdict}
+    has_open_fields = _has_open_fields(exchanges)
+    for hop, verdict in zip(hops, verdicts):
+        branch = hop.exchange.request.branch
+        # That other endpoints are reached does not make the failure of this one uncertain.
+        if verdict and (branch.assumptions or has_open_fields) and working and (
+                _target(hop) in working or _target(hop) not in question.endpoints):
+            verdict = conditional(verdict, branch, view)
+        # A check knows the reason behind what the judge sees, such as the option that closes a node port.
+        causes = [*hop_causes(hop), *filter(None, [verdict])]
+        stopping = [cause for cause in causes if cause.outcome != WORKS]
+        yield Way(_visit(hop, has_open_fields), min(stopping, key=lambda cause: cause.outcome != FAILS, default=None),
+                  [cause for cause in causes if cause.outcome == WORKS], hop.exchange.request.is_local, hop.next_node,
+                  _leaving(hop))
+
+
+def _client_kind(question: Question, request: Request, from_node: bool) -> str:
+    if (request.destination, request.port) != (question.frontend.address, question.frontend.port):
+        return OTHER_NODES
+    if from_node:
+        return NODE_ITSELF
+    return PODS if question.source.node and request.sender is None else OUTSIDE
+
+
+def _hop(question: Question, view: NodeView, request: Request, client_kind: str, sent: Packets,
+         exchange: Exchange) -> Hop:
+    branch, endpoints = exchange.request.branch, list(question.endpoints.values())
+    endpoint = endpoint_of(branch.packets, endpoints)
+    # If the request is stopped before an endpoint is selected, any endpoint stands for it.
+    typical = endpoint or next(iter(endpoints), None)
+    intent = Intent(view, question.frontend.service, endpoints if question.knows_endpoints else None, client_kind,
+                    question.frontend.kind,
+                    view.endpoint_kind(typical, address_number(typical.ip)) if typical else REMOTE_POD,
+                    has_current_rules=True)
+    owner = question.node_with(_address(view, branch.packets.destination)) or (endpoint.node_name if endpoint else "")
+    following = question.node_with(branch.route.gateway if branch.route else "") or owner
+    is_sent_on = exchange.works and not exchange.request.is_local and following != view.node_name
+    return Hop(intent, exchange, sent, question.source.node if request.source == question.address else "", owner,
+               following if is_sent_on else "", request.sender)
+
+
+def _has_open_fields(exchanges: Sequence[Exchange]) -> bool:
+    """Return whether the ways differ by a field that the packet leaves open. Their shares then exceed 100 %."""
+    branches = (exchange.request.branch for exchange in exchanges)
+    return sum(branch.share for branch in branches if not any(value for _text, value in branch.assumptions)) > 1.001
+
+
+def _address(view: NodeView, addresses: Ranges) -> str:
+    return "" if only(addresses) is None else view.rules.address_text(addresses[0])
+
+
+def _target(hop: Hop) -> str:
+    packets = hop.exchange.request.branch.packets
+    return with_port(_address(hop.view, packets.destination), packets.destination_port[0])
+
+
+def _leaving(hop: Hop) -> Request:
+    packets = hop.exchange.request.branch.packets
+    return Request(_address(hop.view, packets.source), _address(hop.view, packets.destination),
+                   packets.destination_port[0], hop.as_sender)
+
+
+def _visit(hop: Hop, has_open_fields: bool) -> Visit:
+    branch, packets = hop.exchange.request.branch, hop.exchange.request.branch.packets
+    assumptions: list[tuple[str, bool | None]] = [(str(text), matches) for text, matches in branch.assumptions]
+    if has_open_fields:
+        assumptions.append((_OPEN_FIELDS, None))
+    return Visit(
+        hop.view.node_name, _target(hop), bool(branch.original),
+        (_address(hop.view, packets.source) or "of the node") if branch.new_source else "",
+        only_interface(packets.in_interface) or "", only_interface(packets.out_interface) or "",
+        branch.route.gateway if branch.route else "", branch.share, assumptions,
+        [step for step in branch.all_steps() if not step.mismatch],
+        [step for end in hop.exchange.later[:1] for step in end.branch.all_steps()])

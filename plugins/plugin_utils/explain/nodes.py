@@ -1,0 +1,74 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Prepares the state of a node for the judge and the checks, as an audit does."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import replace
+from typing import Any, NamedTuple
+
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import missing_parts
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import node_findings, read_view
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, options_for
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, IPVS, MODES, NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.addresses import ADDRESSES
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
+
+_CHECKED_OPTIONS = ("mode", "backend", "detect_local", "masquerade_all", "nodeport_addresses")
+
+
+class OpenedNode(NamedTuple):
+    """A node in the family of a question."""
+
+    view: NodeView
+    #: What the traces cannot take into account.
+    notes: list[str]
+    #: Those that concern each connection on the node.
+    findings: list[Finding]
+
+
+def proxy_params(options: Mapping[str, Any]) -> ProxyParams:
+    """Convert those options of ``kube_nat_chains`` that the checks use. Raises ``ValueError``."""
+    checked = ArgumentSpecValidator(ProxyParams.argument_spec()).validate(
+        {name: value for name, value in options.items() if name in _CHECKED_OPTIONS})
+    if checked.error_messages:
+        raise ValueError("; ".join(checked.error_messages))
+    return ProxyParams.from_params(checked.validated_parameters, check_mode=True)
+
+
+def open_node(question: Question, node: str, state: NodeState, given: ProxyParams) -> OpenedNode:
+    """Return a node with the options that are given or detected. Raises ``NetfilterError``."""
+    params = replace(given, node_name=node, layout=question.cluster.version.name,
+                     node_addresses=None if state.has(ADDRESSES) else question.addresses_of(node))
+    context, findings = audit_context(params, (), state, PROXY_CHAINS), []
+    try:
+        detected = Comparison(KUBE_NAT_CHAINS, params, ()).detect(context).params
+        options = options_for(detected, question.cluster, context)
+    except (NetfilterError, ValueError) as error:
+        # The trace needs no options, because it follows the current rules.
+        findings.append(NOT_DIAGNOSED.finding(f"the options of kube-proxy could not be checked: {error}"))
+        detected, options = params, options_for(params, question.cluster, context)
+    mode = detected.mode if detected.mode in (*MODES, IPVS) else NFTABLES if TABLE in state.table_names() else IPTABLES
+    view, notes = read_view(context, mode, question.frontend.family, question.cluster, options,
+                            [*question.pools, *_routed_to_nodes(question, state)])
+    return OpenedNode(view, [*notes, *missing_parts(state, view.rules)], [*findings, *node_findings(context, mode)])
+
+
+def _routed_to_nodes(question: Question, state: NodeState) -> list[str]:
+    """Return the networks whose gateway is a node. They stand for the pods of all the services that were not read."""
+    addresses = {address for node in question.nodes.values() for address in node.addresses}
+    return [route.network for route in state.read(NETWORK).routes.get(question.frontend.family, ())
+            if route.gateway in addresses and not route.network.endswith("/0")]
