@@ -15,7 +15,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RUN_FAILED
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE, AuditRequest, pack
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE_REQUEST, pack
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
@@ -104,7 +104,7 @@ class ActionModule(ActionBase):
         return load_cluster(find_on_controller(self, name, value)) if name == "file" else value, []
 
     def _read(self, progress: Progress, node: str) -> dict[str, Any]:
-        result = self._run_on_node("node_audit", request=pack(AuditRequest({}, {}, wanted=STATE)))
+        result = self._run_on_node("node_audit", request=pack(STATE_REQUEST))
         if result.get("failed"):
             reason = one_line(error_of(result))
             progress.responses[node] = Cause(NODE_UNREACHABLE if result.get("unreachable") else RUN_FAILED,

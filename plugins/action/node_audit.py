@@ -5,9 +5,9 @@
 
 from __future__ import annotations
 
-import base64
 import json
 import os
+import time
 from typing import Any
 
 import ansible.constants as C
@@ -15,14 +15,15 @@ from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.audit import ModuleAudit
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import read_file
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
-    BOTH,
     AuditRequest,
+    AuditResponse,
     audit_node,
+    decompress,
     pack,
-    public_result,
     unpack,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
@@ -34,19 +35,20 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.modules.node_audit import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.busy import audit_collected, audit_with_changes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.busy import audit_once, audit_with_changes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import (
     Collected,
     read_collected,
     services_digest,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.recent import read_recent
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.collect import keep_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items, no_garbage_collection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
+from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import (
     SUSPICIOUS_INPUT,
@@ -66,7 +68,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables im
 display = Display()
 # Ansible imports this file once, and runs it for each host.
 _ARGUMENTS = documented_arguments(DOCUMENTATION)
-
 
 
 class ActionModule(ActionBase):
@@ -115,7 +116,7 @@ class ActionModule(ActionBase):
             try:
                 sources[name] = self._add_module(request, name, values)
             except ValueError as error:
-                results[name] = public_result(name, RunResult(error=str(error)))
+                results[name] = ModuleAudit(name, RunResult(error=str(error))).to_json()
         if request.modules:
             results.update(_audit_saved(request) if arguments["saves"] else self._audit_node(request, arguments, host))
         for name, source in sources.items():
@@ -132,16 +133,16 @@ class ActionModule(ActionBase):
                 "findings": list(findings.values()), "modules": json.loads(json.dumps(results))}
 
     def _audit_node(self, request: AuditRequest, arguments: dict[str, Any], host: str) -> dict[str, Any]:
-        changes, collected = arguments["snapshot"].get("changes"), Collected() if arguments["collect"] else None
-        if changes and not any(one["saves"] or one["remote_src"] for one in request.modules.values()):
-            results = audit_with_changes(request, self._ask, ChangeLog(changes), arguments["tolerance"], collected)
+        log, tolerance = arguments["snapshot"].get("changes"), arguments["tolerance"]
+        request = request._replace(keep_state=arguments["collect"])
+        if log and not any(params["saves"] or params["remote_src"] for params in request.modules.values()):
+            shared_file = os.path.join(C.DEFAULT_LOCAL_TMP, f"{os.path.basename(log)}.recent")
+            recent = read_recent(log, shared_file, time.monotonic() - tolerance)
+            results, request = audit_with_changes(request, self._ask, recent, tolerance)
         else:
-            response = self._ask(request._replace(wanted=BOTH) if collected else request)
-            results, collected = response["modules"], collected and Collected([response["state"]], [0])
-        if collected:
-            if collected.changes:
-                collected.services = services_digest(load_items(arguments["snapshot"]["path"]))
-            keep_node(host, next(iter(request.modules.values()))["node_name"] or host, collected)
+            results, request = audit_once(request, self._ask)
+        if arguments["collect"]:
+            _keep(host, request, arguments["snapshot"].get("path", ""))
         return results
 
     def _options(self, arguments: dict[str, Any], given: dict[str, Any], host: str) -> dict[str, dict[str, Any]]:
@@ -175,19 +176,29 @@ class ActionModule(ActionBase):
         paths, source = params["cluster"], None
         if paths and not params["remote_src"]:
             source = reduce_files(find_on_controller(self, "cluster", paths), C.DEFAULT_LOCAL_TMP, display.vv)
-            request.clusters[source.sha256] = base64.b64encode(read_file(source.path)).decode()
+            request.clusters[source.sha256] = read_file(source.path)
         request.modules[name] = {**params, "cluster": ",".join(paths or ()) or None,
                                  "cluster_sha256": source.sha256 if source else None}
         return source
 
-    def _ask(self, request: AuditRequest) -> dict[str, Any]:
+    def _ask(self, request: AuditRequest) -> AuditResponse:
         """Run the module on the node."""
         result = self._execute_module(module_name="metal.nodenet.node_audit", module_args={"request": pack(request)},
                                       task_vars=self._variables.raw)
         if result.get("failed"):
             raise ValueError(error_of(result))
-        response: dict[str, Any] = unpack(result["response"])
+        response: AuditResponse = unpack(result["response"])
         return response
+
+
+def _keep(host: str, request: AuditRequest, snapshot: str) -> None:
+    """Keep the input of an audit for the archive of ``collect``."""
+    collected = Collected(list(map(decompress, request.states)), list(request.starts), request.entries(),
+                          request.problem)
+    if collected.changes:
+        collected.services = once_per_run(C.DEFAULT_LOCAL_TMP, "services digest", [snapshot],
+                                          lambda _name: services_digest(load_items(snapshot)))
+    keep_node(host, next(iter(request.modules.values()))["node_name"] or host, collected)
 
 
 def _audit_saved(request: AuditRequest) -> dict[str, Any]:
@@ -195,5 +206,6 @@ def _audit_saved(request: AuditRequest) -> dict[str, Any]:
     for file in filter(None, (one.collected for one in saved.values())):
         # It has everything, so the modules treat it like the node.
         modules = {name: {**params, "saves": None} for name, params in request.modules.items()}
-        return audit_collected(request._replace(modules=modules), read_collected(file))
-    return dict(audit_node(request, lambda path: saved[path].state())["modules"])
+        audits = read_collected(file).audit(request._replace(modules=modules).comparisons())
+        return {audited.module: audited.to_json() for audited in audits}
+    return audit_node(request, lambda path: saved[path].state())["modules"]

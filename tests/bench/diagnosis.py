@@ -84,8 +84,8 @@ def _audit(options):
     comparison = Comparison(KUBE_NAT_CHAINS, KUBE_NAT_CHAINS.options.from_params(
         {**params, "cluster": options["cluster"]}, check_mode=True),
         json.loads(Path(options["cluster"]).read_text())["items"])
-    (result, diagnose), compared = comparison.audit(state), now()
-    assert (result.changed, result.error, diagnose()) == (False, "", [])
+    (result, services), compared = comparison.compare(state), now()
+    assert (result.changed, result.error, comparison.diagnose(state, result, services=services)) == (False, "", [])
     return [*(value - first for moment in (compared, now()) for value, first in zip(moment, start)),
             int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024]
 

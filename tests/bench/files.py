@@ -17,7 +17,12 @@ import tempfile
 import time
 from pathlib import Path
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, audit_node
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
+    AuditRequest,
+    audit_node,
+    pack,
+    unpack,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import read_text
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.desired import ipvs_ports
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SETS
@@ -81,12 +86,12 @@ def _write(folder, services):
                                              for line in server_lines(*pair)),
         "ipvs/node1.ipset-save": "\n".join([*(f"create KUBE-{name} {one[0]}" for name, one in IPVS_SETS.items()),
                                             *(f"add KUBE-{name} {one}" for name, one in members)]),
-        **{f"audit {mode}": json.dumps(audit_request(items, saves=f"{folder}/{mode}/node1", families=["ipv4"]))
+        **{f"audit {mode}": pack(audit_request(items, saves=f"{folder}/{mode}/node1", families=["ipv4"]))
            for mode in ("iptables", "ipvs")}})
 
 
 def _audit(path):
-    result = audit_node(AuditRequest(*json.loads(Path(path).read_text())))["modules"]["kube_nat_chains"]
+    result = audit_node(AuditRequest(*unpack(Path(path).read_text())))["modules"]["kube_nat_chains"]
     assert alarms(result) == {}, alarms(result)
 
 

@@ -10,14 +10,13 @@ import re
 from pathlib import Path
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import WATCH, LogEntry, key_of
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import audit_node
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_packet
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import WATCH, LogEntry, key_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import KubeContext
 from conformance.cases import Case, ipvs_recordings
-from support.audits import alarms, audit_request, audit_saved
+from support.audits import alarms, audit_request, audit_saved, changes_between, late_changes_explain, with_changes
 from support.cluster_api import TOKEN, api_server
 from support.playbooks import run_playbook
 from support.saved_forms import pack_files
@@ -118,11 +117,38 @@ def test_a_sync_in_progress_is_no_drift_but_an_older_state_is(tmp_path):
     changes = [LogEntry(at, "EndpointSlice", WATCH, key_of(old),
                         json.loads(json.dumps(old).replace("10.244.2.5", f"10.244.2.{at}"))) for at in (10, 20)]
     saved.edit(":80 -r 10.244.2.5", ":80 -r 10.244.2.10")
-    [comparison] = audit_request(saved.items, saves=str(saved.path)).comparisons().values()
-    recent, older = (Window(saved.items, changes, start).compare(comparison, SavedState(str(saved.path)))
+    request = audit_request(saved.items, saves=str(saved.path))
+    recent, older = (audit_node(with_changes(request, changes, start))["modules"]["kube_nat_chains"]
                      for start in (5, 15))
-    assert recent.to_json()["diff"] == []
-    assert older.differences.kinds["stale"].names == [WEB]
+    assert recent["diff"] == []
+    assert older["differences"]["stale"]["names"] == [WEB]
+
+
+def test_late_changes_explain_a_sync_in_progress_but_no_missing_server(tmp_path):
+    saved = Saved(tmp_path, "s03-node-port")
+    moved, other = (json.loads(json.dumps(saved.items).replace("10.244.2.5", f"10.244.2.{at}")) for at in (10, 20))
+
+    def explained(*states):
+        response = audit_node(with_changes(audit_request(states[0], saves=str(saved.path)), []))
+        assert not response["alarms"]
+        return late_changes_explain(response, changes_between(*states))
+
+    # The cluster IP has the new endpoint, and its old one is draining. The node port still has the old one.
+    saved.edit(r"(.*:80 -r 10.244.2.)5(.*) -w 1", r"\g<1>10\2 -w 1\n\g<1>5\2 -w 0")
+    assert explained(saved.items, moved)
+    assert not explained(saved.items, other)
+    saved.edit(r".*:80 -r 10.244.1.5.*\n", "")
+    assert not explained(saved.items, moved)
+
+
+@pytest.mark.sampled(every=8)
+@pytest.mark.parametrize(("name", "version"), [(case.name, version) for case, version in ipvs_recordings()])
+def test_late_changes_explain_the_endpoints_of_a_recording(tmp_path, name, version):
+    saved = Saved(tmp_path, name, version)
+    before = [{**item, "endpoints": [*item["endpoints"], {"addresses": ["10.244.9.9"]}]}
+              if item.get("addressType") == "IPv4" and item.get("endpoints") else item for item in saved.items]
+    response = audit_node(with_changes(audit_request(before, saves=str(saved.path)), []))
+    assert not response["differs"] or late_changes_explain(response, changes_between(before, saved.items))
 
 
 def test_traces_and_the_diagnosis_follow_ipvs(tmp_path):

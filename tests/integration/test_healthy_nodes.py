@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import base64
 import hashlib
 import itertools
 import json
@@ -32,8 +31,7 @@ def alarms(wired, items, **options):
     """Return the findings of an audit, except notes about what may be intended."""
     params = ArgumentSpecValidator(**ARGUMENTS[PROXY]).validate(
         {"cluster": "cluster.json", "state_dir": "/nonexistent", **OPTIONS, **options}).validated_parameters
-    request = AuditRequest({PROXY: {**params, "cluster_sha256": "0"}},
-                           {"0": base64.b64encode(compress_items(items)).decode()})
+    request = AuditRequest({PROXY: {**params, "cluster_sha256": "0"}}, {"0": compress_items(items)})
     response = unpack(wired.node.run_module(node_audit, {"request": pack(request)})["response"])
     return [f"{one['severity']} {one['code']}: {one['evidence']}" for one in response["modules"][PROXY]["findings"]
             if one["severity"] not in ("info", "note") or one["code"] == "not-diagnosed"]

@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import base64
 import json
 import os
 import subprocess
@@ -15,11 +14,14 @@ import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE, AuditRequest, pack, unpack
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
+    AuditRequest,
+    decompress,
+    pack,
+    unpack,
+)
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, node_audit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import WATCH, LogEntry, key_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.window import Window
+from support.audits import changes_between, with_changes
 from support.builders import service
 from support.fleet import cluster
 from support.node import node
@@ -39,7 +41,7 @@ def request(items, modules=(PROXY,), **options):
         {"cluster": "cluster.json", "node_name": "node1", "state_dir": "/nonexistent", **options}).validated_parameters
         for name in modules}
     return AuditRequest({name: {**one, "cluster": "cluster.json", "cluster_sha256": "0"}
-                         for name, one in params.items()}, {"0": base64.b64encode(compress_items(items)).decode()})
+                         for name, one in params.items()}, {"0": compress_items(items)})
 
 
 def ask(one, asked, **more):
@@ -139,7 +141,7 @@ def test_felix_is_recognised_as_a_subcommand(nft_node, tmp_path, component):
         mode = nft_node.module(check=True, **task)["detected"]["insert_mode"]["value"]
         refused = "Stop it first" in nft_node.module(**task).get("msg", "")
         assert (mode, refused) == (("append", True) if component == "felix" else ("insert", False))
-        assert "secret" not in str(ask(nft_node, request([])._replace(wanted=STATE)))
+        assert "secret" not in str(decompress(ask(nft_node, request([])._replace(keep_state=True))["state"]))
 
 
 def test_felix_and_kube_proxy_may_use_different_backends(nft_node, apply, tmp_path):
@@ -165,14 +167,9 @@ def test_felix_and_kube_proxy_may_use_different_backends(nft_node, apply, tmp_pa
 
 def compare(one, states, start, module=PROXY):
     """Compare a node with the states from number ``start`` on."""
-    keyed = [{key_of(item): item for item in state} for state in states]
-    changes = [LogEntry(at, key[0], WATCH, key, new.get(key)) for at, (old, new) in enumerate(zip(keyed, keyed[1:]))
-               for key in {**old, **new} if old.get(key) != new.get(key)]
-    asked = request(states[0], [module])
-    state = CapturedState(ask(one, asked._replace(wanted=STATE))["state"])
-    result = Window(states[0], changes, start).compare(asked.comparisons()[module], state)
-    assert not result.error
-    return result.to_json().get("differences", {})
+    result = ask(one, with_changes(request(states[0], [module]), changes_between(*states), start))["modules"][module]
+    assert not result.get("failed"), result["msg"]
+    return result.get("differences", {})
 
 
 @pytest.mark.slow

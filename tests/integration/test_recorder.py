@@ -13,8 +13,9 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LIST, WATCH, LogEntry
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit import change_log
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import LIST, WATCH, ChangeLog, LogEntry
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog
 from support.balancer import balancer
 from support.builders import endpoint_slice, service
 from support.certificates import Authority

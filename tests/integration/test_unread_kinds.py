@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import base64
 import json
 
 import pytest
@@ -81,7 +80,7 @@ def audit(node, module, options):
     params = ArgumentSpecValidator(**ARGUMENTS[name]).validate(options).validated_parameters
     with open(options["cluster"], "rb") as file:
         request = AuditRequest({name: {**params, "cluster": options["cluster"]}},
-                               {options["cluster_sha256"]: base64.b64encode(file.read()).decode()})
+                               {options["cluster_sha256"]: file.read()})
     return unpack(node.run_module(node_audit, {"request": pack(request)})["response"])["modules"][name]
 
 

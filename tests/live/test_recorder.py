@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 from concurrent.futures import ThreadPoolExecutor
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import WATCH
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import WATCH
 from live.api_server import etcd, kube_apiserver
 from support.balancer import balancer
 from support.builders import endpoint_slice, service

@@ -5,14 +5,15 @@
 
 from __future__ import annotations
 
-import base64
-
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import WATCH, LogEntry, key_of
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.unmatched import Unmatched
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
     AuditRequest,
     audit_node,
+    compress,
     pack,
     unpack,
 )
@@ -24,7 +25,7 @@ def audit_request(items, **options):
     params = ArgumentSpecValidator(**ARGUMENTS["kube_nat_chains"]).validate(
         {"cluster": "cluster.json", "node_name": "node1", "state_dir": "/nonexistent", **options}).validated_parameters
     return AuditRequest({"kube_nat_chains": {**params, "cluster": "cluster.json", "cluster_sha256": "0"}},
-                        {"0": base64.b64encode(compress_items(items)).decode()})
+                        {"0": compress_items(items)})
 
 
 def audit_saved(items, path, **options):
@@ -36,6 +37,25 @@ def audit_live(one, items, **options):
     """Return the result for a node."""
     response = one.run_module(node_audit, {"request": pack(audit_request(items, **options))})["response"]
     return unpack(response)["modules"]["kube_nat_chains"]
+
+
+def changes_between(*states, how=WATCH):
+    """Return the changes that lead through states of a cluster. Those after state number N have the time N."""
+    keyed = [{key_of(item): item for item in state} for state in states]
+    return [LogEntry(at, key[0], how, key, new.get(key)) for at, (old, new) in enumerate(zip(keyed, keyed[1:]))
+            for key in {**old, **new} if old.get(key) != new.get(key)]
+
+
+def with_changes(request, changes, start=0):
+    """Return a request in which the cluster has changed. All states since ``start`` are right."""
+    return request._replace(snapshot="0", changes=[compress(changes)] if changes else [], starts=[start])
+
+
+def late_changes_explain(response, changes, known=0, start=0):
+    """Return whether the controller accepts the differences of a node that had only the first ``known`` changes."""
+    assert response["differs"]
+    unmatched = unpack(pack(response["unmatched"]))
+    return unmatched is not None and Unmatched(*unmatched).match(changes, known, start)
 
 
 def alarms(result):

@@ -5,9 +5,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE, AuditRequest, pack, unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE_REQUEST, pack, state_in
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import answer_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
@@ -18,8 +17,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question imp
 
 def read_state(node):
     """Return the state of a node, as the playbook reads it."""
-    response = node.run_module(node_audit, {"request": pack(AuditRequest({}, {}, wanted=STATE))})["response"]
-    return CapturedState(unpack(response)["state"])
+    return state_in(node.run_module(node_audit, {"request": pack(STATE_REQUEST)})["response"])
 
 
 def follow(question, state_of, **options):

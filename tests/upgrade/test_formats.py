@@ -19,6 +19,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.action.follow_configuration import configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_STALE
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
@@ -34,7 +35,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state imp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import LogEntry
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import Collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import save_last_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict

@@ -11,11 +11,10 @@ import subprocess
 from contextlib import contextmanager
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE, AuditRequest, pack, unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE_REQUEST, pack, state_in
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_state
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.ipvs import forwarding_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipvs import read_ipvsadm
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.modules import ipvs_cleanup, nftables_readiness, node_audit
 from live.binaries import KUBERNETES
 from live.kube_proxy import Proxy, kube_proxy
@@ -59,8 +58,7 @@ class Cluster:
                                              f"-a -t {FOREIGN}:30020 -r {NODE2.addresses[0]} -m -w 3\n")
 
     def state(self):
-        return CapturedState(unpack(self.node.run_module(node_audit, {
-            "request": pack(AuditRequest({}, {}, wanted=STATE))})["response"])["state"])
+        return state_in(self.node.run_module(node_audit, {"request": pack(STATE_REQUEST)})["response"])
 
     def module(self, **arguments):
         return self.node.module(cluster=str(self.folder / "cluster.json"), node_name="node1", **arguments)

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
@@ -16,7 +16,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends impor
     audit_context,
     old_felix_chains,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.services import ServiceComparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.unread import with_checked_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.window import States
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import MissingKindError
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose
@@ -35,17 +37,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.name
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
     KUBE_NAT_CHAINS,
     cluster_for,
-    provider_for,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS, describe
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
     Detection,
     EarlierRuns,
@@ -56,10 +55,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result imp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 
-#: Returns the desired rules for the detected options.
-Build = Callable[[Detection[Any], RunContext], Dataplane]
-#: The same in IPVS mode: returns the cluster, and the ``recent`` states of ``compare_ipvs``.
-ReadIpvs = Callable[[Detection[Any], "list[str]"], "tuple[Cluster, Sequence[Sequence[Sequence[Any]]]]"]
 CALICO_NOT_PLANNED = Code(
     "calico-not-planned", INFO,
     "Calico's rules differ, but plan and apply leave them out by default",
@@ -68,6 +63,14 @@ CALICO_NOT_PLANNED = Code(
 CALICO_NOT_FOUND = Code("calico-not-found", WARNING,
                         "the cluster has Calico, but the node has no kube-proxy, no Felix and no rules of Calico",
                         "Start Felix, or set node_calico_nat", whole_node=True)
+
+
+class Compared(NamedTuple):
+    """The result of a module in check mode."""
+
+    result: RunResult
+    #: Set if kube-proxy's rules were compared with services.
+    services: ServiceComparison | None = None
 
 
 class Comparison(NamedTuple):
@@ -81,47 +84,35 @@ class Comparison(NamedTuple):
     #: The user has not asked for this module. It is compared because the cluster has Calico.
     by_default: bool = False
 
-    def compare(self, node: NodeState, build: Build | None = None, ipvs: ReadIpvs | None = None) -> RunResult:
-        """Return the module's result in check mode. An error is a result, too."""
-        context = None
+    def compare(self, node: NodeState, changing: Mapping[str, States] | None = None) -> Compared:
+        """Compare the node. ``changing``: the states of the services that ``objects`` lacks. An error is a result."""
+        context, services = None, None
         try:
             context = self._context(node)
-            result = self._compare(context, build or self._build, ipvs or _read_ipvs)
+            result, services = self._compare(context, changing or {})
         except MissingKindError as error:
             result = RunResult(not_compared=error.lack)
         except (NetfilterError, ValueError) as error:
             result = RunResult(error=str(error))
-        return result._replace(warnings=context.warnings if context else (), plans=())
-
-    def audit(self, node: NodeState) -> tuple[RunResult, Callable[[], list[Finding]]]:
-        """Return the result of :meth:`compare`, and a function that diagnoses the node with the objects it has read."""
-        read: list[tuple[Detection[Any], Cluster]] = []
-
-        def build(found: Detection[Any], context: RunContext) -> Dataplane:
-            warnings: list[str] = []
-            read.append((found, cluster_for(found.params, found.objects, warnings)))
-            return provider_for(found.params, read[0][1], warnings, context)
-
-        def ipvs(found: Detection[Any], warnings: list[str]) -> tuple[Cluster, Sequence[Any]]:
-            read.append((found, cluster_for(found.params, found.objects, warnings)))
-            return read[0][1], ()
-
-        result = self.compare(node, build if self._has_services else None, ipvs)
-        return result, partial(self.diagnose, node, result, (), *read)
+        return Compared(result._replace(warnings=context.warnings if context else (), plans=()), services)
 
     @property
     def _has_services(self) -> bool:
         return self.module is KUBE_NAT_CHAINS and self.params.state == "present"
 
     def diagnose(self, node: NodeState, result: RunResult, changing: Collection[str] = (),
-                 read: tuple[Detection[Any], Cluster] | None = None) -> list[Finding]:
-        """Return whether services work on the node, if ``result`` is one of a comparison with kube-proxy's rules."""
+                 services: ServiceComparison | None = None) -> list[Finding]:
+        """Return whether services work on the node, if ``result`` is one of a comparison with kube-proxy's rules.
+
+        ``services``: that comparison, if it has already read the same objects.
+        """
         if not self._has_services or result.error or result.not_compared:
             return []
         context = self._context(node)
         try:
-            found = read[0] if read else self.detect(context)
-            return diagnose(found, read[1] if read else cluster_for(found.params, found.objects, []), context, changing)
+            detection = services.detection if services else self.detect(context)
+            cluster = services.clusters[IPV4] if services else cluster_for(detection.params, detection.objects, [])
+            return diagnose(detection, cluster, context, changing)
         except (NetfilterError, ValueError) as error:
             return [NOT_DIAGNOSED.finding(str(error))]
 
@@ -145,10 +136,7 @@ class Comparison(NamedTuple):
         return Detection(params, not_compared=reason) if reason else detect_options(
             self.module, params, context, earlier, self.objects)
 
-    def _build(self, found: Detection[Any], context: RunContext) -> Dataplane:
-        return self.module.build(found.params, found.objects, context)
-
-    def _compare(self, context: RunContext, build: Build, ipvs: ReadIpvs) -> RunResult:
+    def _compare(self, context: RunContext, changing: Mapping[str, States]) -> Compared:
         node, warnings = context.node, context.warnings
         if self.module is not KUBE_NAT_CHAINS:
             warnings += old_felix_chains(context)
@@ -156,27 +144,15 @@ class Comparison(NamedTuple):
             warnings.append(CALICO_NOT_FOUND.message(
                 "the cluster has Calico, but this node has neither Felix nor its rules, so they are not compared. Set "
                 "node_calico_nat: true to manage them, or false to leave them out"))
-            return RunResult()
-        found = with_checked_kinds(self.module, self.detect(context), context)
-
-        def carry_out() -> RunResult:
-            if not isinstance(found.params, ProxyParams) or found.params.mode != IPVS:
-                return run(context, partial(build, found, context))
-            from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs import compare_ipvs
-            input_warnings: list[str] = []
-            cluster, recent = ipvs(found, input_warnings)
-            warnings.extend(input_warnings)
-            return compare_ipvs(found.params, cluster, context, recent)
-
-        result = result_of_run(found, context, carry_out)
+            return Compared(RunResult())
+        detection: Detection[Any] = with_checked_kinds(self.module, self.detect(context), context)
+        services = ServiceComparison(detection, changing, context) if self._has_services else None
+        build = partial(self.module.build, detection.params, detection.objects, context)
+        result = result_of_run(detection, context, services.compare if services else partial(run, context, build))
         if self.by_default and result.changed:
             warnings.append(CALICO_NOT_PLANNED.message(
                 "plan and apply leave Calico's rules out unless you set node_calico_nat: true"))
-        return result
-
-
-def _read_ipvs(found: Detection[Any], warnings: list[str]) -> tuple[Cluster, Sequence[Any]]:
-    return cluster_for(found.params, found.objects, warnings), ()
+        return Compared(result, services)
 
 
 def earlier_runs_fact(module: str) -> str:

@@ -67,8 +67,9 @@ def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Fin
     if kinds == ["EndpointSlice"] and len(reasons) == 1 and ports and not any(
             one.endpoints for found in ports.values() for one in found):
         # The node agrees that there are no endpoints.
-        result, diagnosis = comparison._replace(params=replace(params, allow_empty=True)).audit(node)
-        return result, diagnosis()
+        comparison = comparison._replace(params=replace(params, allow_empty=True))
+        result, services = comparison.compare(node)
+        return result, comparison.diagnose(node, result, services=services)
     findings = node_findings(audit_context(params, (), node, PROXY_CHAINS))
     if ports:
         cluster = read_cluster(objects or (), list(PROXY_VERSIONS.values())[-1])

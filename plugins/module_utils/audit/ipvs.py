@@ -64,7 +64,7 @@ _ADDRESS = f"address of {IPVS_INTERFACE}:"
 _member = re.compile(r"([^,]+),(\w+):(\d+)").match
 
 
-class _Difference(NamedTuple):
+class Difference(NamedTuple):
     """A line that the node has too much, or one that it lacks."""
 
     owner: str
@@ -73,8 +73,8 @@ class _Difference(NamedTuple):
 
 
 def compare_ipvs(params: ProxyParams, cluster: Cluster, context: RunContext,
-                 recent: Iterable[Sequence[Sequence[Any]]] = ()) -> RunResult:
-    """Return what differs. Raises ``NetfilterError`` and ``ValueError``.
+                 recent: Iterable[Sequence[Sequence[Any]]] = ()) -> tuple[RunResult, dict[str, list[Difference]]]:
+    """Return the result, and the lines that differ in each family. Raises ``NetfilterError`` and ``ValueError``.
 
     ``recent``: for each service that has changed and that ``cluster`` lacks, the objects of all its states. kube-proxy
     changes servers and sets one by one, so a line may or may not exist unless all states agree.
@@ -85,9 +85,9 @@ def compare_ipvs(params: ProxyParams, cluster: Cluster, context: RunContext,
                for one, text in server.real_servers.items() if text == ACTIVE}
     options = replace(options_for(params, cluster, context), is_programmed=lambda *endpoint: endpoint[2] in targets)
     states = [[read_cluster(objects, cluster.version) for objects in one] for one in recent]
-    found = list(_sysctl_differences(node, params.strict_arp))
+    found = {IPV4: list(_sysctl_differences(node, params.strict_arp)), IPV6: []}
     for family in (one.family for one in context.tools()):
-        render = partial(_desired_lines, options, family, params.scheduler, warnings)
+        render = partial(desired_lines, options, family, params.scheduler, warnings)
         required = render(cluster)
         allowed: dict[str, str] = {}
         for versions in (list(map(render, one)) for one in states):
@@ -96,13 +96,13 @@ def compare_ipvs(params: ProxyParams, cluster: Cluster, context: RunContext,
         tables = node.rules(family, context.options.backend, (), context.allow_both)[0].dump.tables
         # kube-proxy skips a family that it cannot serve.
         if required or family == IPV4 or "KUBE-IPVS-FILTER" in tables.get("filter", Table({}, {})).chains:
-            found += _line_differences(node, family, tables, required, allowed, params.exclude_cidrs, warnings)
-            found += _rule_differences(options, family, tables, required, allowed)
+            found[family] += _line_differences(node, family, tables, required, allowed, params.exclude_cidrs, warnings)
+            found[family] += _rule_differences(options, family, tables, required, allowed)
     warnings += cluster.warnings
-    return _result(sorted(set(found)), params, context)
+    return _result(sorted({*found[IPV4], *found[IPV6]}), params, context), found
 
 
-def _desired_lines(options: ProxyOptions, family: str, scheduler: str, warnings: list[Message],
+def desired_lines(options: ProxyOptions, family: str, scheduler: str, warnings: list[Message],
                    cluster: Cluster) -> dict[str, str]:
     """Return the service port of each line."""
     services, lines = service_ports(cluster, options, family), {}
@@ -118,7 +118,7 @@ def _desired_lines(options: ProxyOptions, family: str, scheduler: str, warnings:
 
 def _line_differences(node: NodeState, family: str, tables: Tables, required: Mapping[str, str],
                       allowed: Mapping[str, str], excluded: Sequence[str],
-                      warnings: list[Message]) -> list[_Difference]:
+                      warnings: list[Message]) -> list[Difference]:
     types = {ipvs_set(name, family): kind for name, (kind, _comment) in IPVS_SETS.items()}
     desired = {**required, **{f"create {name} {kind}": name for name, kind in types.items()}}
     current = {*_server_lines(node.virtual_servers() or {}, family, required, excluded),
@@ -142,8 +142,8 @@ def _line_differences(node: NodeState, family: str, tables: Tables, required: Ma
     extra = current - desired.keys() - allowed.keys()
     owners = {place: owner for line, owner in {**allowed, **required}.items()
               if extra and not (place := _place(line)).startswith("KUBE-")}
-    return [*(_Difference(owners.get(_place(line)) or _place(line), line, "") for line in extra),
-            *(_Difference(desired[line], "", line) for line in desired.keys() - current
+    return [*(Difference(owners.get(_place(line)) or _place(line), line, "") for line in extra),
+            *(Difference(desired[line], "", line) for line in desired.keys() - current
               if not line.startswith(unknown))]
 
 
@@ -171,7 +171,7 @@ def _place(line: str) -> str:
 
 
 def _rule_differences(options: ProxyOptions, family: str, tables: Tables, required: Mapping[str, str],
-                      allowed: Mapping[str, str]) -> Iterator[_Difference]:
+                      allowed: Mapping[str, str]) -> Iterator[Difference]:
     def users(lines: Mapping[str, str]) -> dict[str, set[str]]:
         by_set: dict[str, set[str]] = {}
         for line, owner in lines.items():
@@ -191,23 +191,23 @@ def _rule_differences(options: ProxyOptions, family: str, tables: Tables, requir
             removed, added = changed_rules(before, after)
             head = f"{base_name(family)} -t {plan.table}"
             if not removed and not added:
-                yield (_Difference(chain, f"{head} {chain}: another order", f"{head} {chain}: the order of kube-proxy")
-                       if before else _Difference(chain, "", f"{head} -N {chain}"))
-            yield from (_Difference(chain, f"{head} -A {chain} {rule}", "") for rule in removed)
+                yield (Difference(chain, f"{head} {chain}: another order", f"{head} {chain}: the order of kube-proxy")
+                       if before else Difference(chain, "", f"{head} -N {chain}"))
+            yield from (Difference(chain, f"{head} -A {chain} {rule}", "") for rule in removed)
             for rule in added:
                 owners = [one for name in re.findall(r"--match-set (\S+)", rule) for one in services.get(name, ())]
-                yield from (_Difference(owner, "", f"{head} -A {chain} {rule}") for owner in owners or [
+                yield from (Difference(owner, "", f"{head} -A {chain} {rule}") for owner in owners or [
                     chain if chain.startswith("KUBE-") else f"{chain}->{target_of(rule)}"])
 
 
-def _sysctl_differences(node: NodeState, strict_arp: bool) -> Iterator[_Difference]:
+def _sysctl_differences(node: NodeState, strict_arp: bool) -> Iterator[Difference]:
     for path, value in {**IPVS_SYSCTLS, **(STRICT_ARP_SYSCTLS if strict_arp else {})}.items():
         name = path.replace("/", ".")
         if node.sysctl(path) not in ("", value):
-            yield _Difference(name, f"{name} = {node.sysctl(path)}", f"{name} = {value}")
+            yield Difference(name, f"{name} = {node.sysctl(path)}", f"{name} = {value}")
 
 
-def _result(found: Sequence[_Difference], params: ProxyParams, context: RunContext) -> RunResult:
+def _result(found: Sequence[Difference], params: ProxyParams, context: RunContext) -> RunResult:
     if not found:
         return RunResult(PlanSummary(), timings=context.timer.timings)
     sides = {"removed": {one.removed for one in found} - {""}, "added": {one.added for one in found} - {""}}
@@ -221,7 +221,7 @@ def _result(found: Sequence[_Difference], params: ProxyParams, context: RunConte
                      differences=differences)
 
 
-def _diff(found: Sequence[_Difference], limit: int) -> DiffEntry:
+def _diff(found: Sequence[Difference], limit: int) -> DiffEntry:
     sections = []
     for owner, group in groupby(found[:limit or None], lambda one: one.owner):
         _owners, removed, added = zip(*group)

@@ -8,111 +8,145 @@ from __future__ import annotations
 import base64
 import json
 import zlib
-from collections.abc import Callable, Iterable, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Callable, Sequence
+from typing import Any, NamedTuple, TypedDict
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.earlier_runs import read_earlier_runs
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.audit import ModuleAudit, Read, audit
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import Changes, LogEntry, entries_from_json
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison, earlier_runs_fact
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import LOCAL_SOURCES
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Finding, text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import PROXY_ANSWERS
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import RULE_IN_FRONT
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 
-#: What the controller wants back: results; results, and the node state if something differs; only the node state.
-RESULTS, STATE_ON_DRIFT, STATE = "results", "state on drift", "state"
-BOTH = "results and state"
 _MAX_BYTES = 1 << 30
+#: In packed JSON, an object with only this key stands for the bytes with that number.
+_ATTACHMENT = "nodenet attachment"
 
 
 class AuditRequest(NamedTuple):
-    """What the action plugin sends to a node."""
+    """What the action plugin sends to a node. All that can be large is compressed, and reused for many nodes."""
 
     #: The validated parameters by module.
     modules: dict[str, dict[str, Any]]
-    #: The reduced cluster files in Base64, by their SHA-256.
-    clusters: dict[str, str]
+    #: The reduced cluster files by their SHA-256.
+    clusters: dict[str, bytes]
     #: The modules that the user has not asked for.
     by_default: Sequence[str] = ()
-    wanted: str = RESULTS
+    #: The fields of ``Changes``. The entries are in parts, each a result of :func:`compress`.
+    snapshot: str = ""
+    changes: Sequence[bytes] = ()
+    problem: str = ""
+    #: ``Read.start`` of each read, and the results ``state`` of earlier runs. Without these, the node is read now.
+    starts: Sequence[float] = (0,)
+    states: Sequence[bytes] = ()
+    #: Whether to return the state of the node.
+    keep_state: bool = False
 
-    def comparisons(self) -> dict[str, Comparison]:
-        """Return what to compare, by module. Raises ``ClusterFileError``."""
-        objects = {sha256: parse_items(sha256, base64.b64decode(data), trusted=True)
-                   for sha256, data in self.clusters.items()}
-        return {name: Comparison(MODULES[name], MODULES[name].options.from_params(params, check_mode=True),
-                                 objects.get(params["cluster_sha256"]), name in self.by_default)
-                for name, params in self.modules.items()}
+    def comparisons(self) -> list[Comparison]:
+        """Return what to compare. Raises ``ClusterFileError``."""
+        objects = {sha256: parse_items(sha256, data, trusted=True) for sha256, data in self.clusters.items()}
+        return [Comparison(MODULES[name], MODULES[name].options.from_params(params, check_mode=True),
+                           objects.get(params["cluster_sha256"]), name in self.by_default)
+                for name, params in self.modules.items()]
+
+    def entries(self) -> list[LogEntry]:
+        """Return the changes of the cluster."""
+        return [entry for part in self.changes for entry in entries_from_json(decompress(part))]
 
 
-def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | None = None) -> dict[str, Any]:
-    """Return the results by module as ``modules``, and if it is wanted, the captured ``state``."""
+#: Only reads a node. :func:`state_in` opens the response.
+STATE_REQUEST = AuditRequest({}, {}, keep_state=True)
+
+
+class AuditResponse(TypedDict):
+    """What a node returns. Only the state grows with the cluster."""
+
+    #: The results by module.
+    modules: dict[str, dict[str, Any]]
+    differs: bool
+    #: See ``ModuleAudit.alarms``.
+    alarms: list[str]
+    #: The fields of ``Unmatched`` if nothing else differs, and the results that change if later changes explain it.
+    unmatched: Sequence[Any] | None
+    if_matched: dict[str, dict[str, Any]]
+    #: The compressed result of ``capture``; empty unless the request asks for it.
+    state: bytes
+
+
+def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | None = None) -> AuditResponse:
+    """Audit this node, the states in the request, or the files that the option ``saves`` of a module names."""
     kernel = KernelState(read_only=True)
-    for name, params in request.modules.items():
-        if not params["saves"]:
-            earlier = read_earlier_runs(StateDir(params["state_dir"]), name)
+    by_source: dict[str, list[Comparison]] = {}
+    for comparison in request.comparisons():
+        name, params = comparison.module.name, comparison.params
+        by_source.setdefault(params.saves or "", []).append(comparison)
+        if not params.saves and not request.states:
+            earlier = read_earlier_runs(StateDir(request.modules[name]["state_dir"]), name)
             kernel.facts[earlier_runs_fact(name)] = earlier.params, sorted(earlier.explicit)
-    if request.wanted == STATE:
-        return {"state": _capture(kernel)}
-    saved: dict[str, NodeState] = {}
-    results, suspect = {}, False
-    for name, one in request.comparisons().items():
-        node: NodeState = kernel
-        if path := one.params.saves:
-            # A node compiles each import in each run, and does not need these.
-            from ansible_collections.metal.nodenet.plugins.module_utils.audit.incomplete import audit_incomplete
+    changes = Changes(request.snapshot, request.entries(), request.problem)
+    audits: list[ModuleAudit] = []
+    for path, comparisons in by_source.items():
+        nodes: list[NodeState] = [CapturedState(decompress(state)) for state in request.states] or [kernel]
+        if path:
+            # A node compiles each import in each run, and does not need this one.
             from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-            node = saved[path] = saved.get(path) or (open_saved or SavedState)(path)
-            if incomplete := audit_incomplete(one, node):
-                results[name] = public_result(name, *incomplete)
-                continue
-        result, diagnose = one.audit(node)
-        diagnosis = diagnose()
-        results[name] = public_result(name, result, diagnosis)
-        suspect = suspect or result.changed or concerns_services(diagnosis)
-    if request.wanted == BOTH or (request.wanted == STATE_ON_DRIFT and suspect):
-        return {"modules": results, "suspect": suspect, "state": _capture(kernel)}
-    return {"modules": results, "suspect": suspect}
+            nodes = [(open_saved or SavedState)(path)]
+        audits += audit(comparisons, list(map(Read, nodes, request.starts)), changes,
+                        expects_changes=not request.states)
+    differing = [audited for audited in audits if audited.result.changed]
+    unmatched = differing[0].unmatched if len(differing) == 1 else None
+    return AuditResponse(
+        modules={audited.module: audited.to_json() for audited in audits}, differs=bool(differing),
+        alarms=sorted(name for audited in audits for name in audited.alarms), unmatched=unmatched,
+        if_matched={audited.module: audited.without_differences().to_json() for audited in differing if unmatched},
+        state=compress(capture(kernel, (PROXY_ANSWERS, LOCAL_SOURCES))) if request.keep_state else b"")
 
 
-def concerns_services(diagnosis: Iterable[Finding]) -> bool:
-    """Return whether there is an alarm that a change of the cluster could explain."""
-    return any(one.subject and one.severity != NOTE for one in diagnosis)
+def state_in(response: str) -> NodeState:
+    """Return the state of the node in the packed response to ``STATE_REQUEST``. Raises ``ValueError``."""
+    return CapturedState(decompress(unpack(response)["state"]))
 
 
-def public_result(module: str, result: RunResult, diagnosis: Sequence[Finding] = ()) -> dict[str, Any]:
-    """Convert a result of ``Comparison.compare`` to one with findings that JSON can hold."""
-    is_evaluated = module == KUBE_NAT_CHAINS.name and all(one.code != "not-diagnosed" for one in diagnosis)
-    findings = [finding for finding in findings_of(module, result)
-                if not is_evaluated or finding.code != RULE_IN_FRONT.name]
-    return {**result.to_json([*findings, *dict.fromkeys(diagnosis)]), "warnings": list(map(text_of, result.warnings))}
+def compress(value: Any, default: Callable[[Any], Any] | None = None) -> bytes:
+    """Return a value as compressed JSON. ``default``: see ``json.dumps``."""
+    return zlib.compress(json.dumps(value, default=default).encode(), 1)
 
 
-def pack(value: Any) -> str:
-    """Return a value as one compressed text. Ansible neither inspects its parts nor takes them for templates."""
-    return base64.b64encode(zlib.compress(json.dumps(value).encode(), 1)).decode()
-
-
-def unpack(text: str) -> Any:
-    """Convert a result of :func:`pack`. Raises ``ValueError``."""
+def decompress(data: bytes, object_hook: Callable[[dict[str, Any]], Any] | None = None) -> Any:
+    """Convert a result of :func:`compress`. Raises ``ValueError``."""
     try:
         stream = zlib.decompressobj()
-        data = stream.decompress(base64.b64decode(text), _MAX_BYTES)
+        text = stream.decompress(data, _MAX_BYTES)
     except zlib.error as error:
         raise ValueError(str(error)) from None
     if not stream.eof:
         raise ValueError(f"the data is incomplete, or has more than {_MAX_BYTES} bytes")
-    return json.loads(data)
+    return json.loads(text, object_hook=object_hook)
 
 
-def _capture(node: NodeState) -> dict[str, Any]:
-    """Capture the node with the facts that the modules ask for."""
-    return capture(node, (PROXY_ANSWERS, LOCAL_SOURCES))
+def pack(value: Any) -> str:
+    """Return a value as one compressed text. Ansible neither inspects its parts nor takes them for templates.
+
+    Bytes in the value are already compressed, so they follow the JSON as they are.
+    """
+    attachments: list[bytes] = []
+
+    def attach(data: bytes) -> dict[str, int]:
+        attachments.append(data)
+        return {_ATTACHMENT: len(attachments) - 1}
+
+    head = compress(value, attach)
+    return b".".join(map(base64.b64encode, (head, *attachments))).decode()
+
+
+def unpack(text: str) -> Any:
+    """Convert a result of :func:`pack`. Raises ``ValueError``."""
+    head, *attachments = map(base64.b64decode, text.split("."))
+    by_number = dict(enumerate(attachments))
+    return decompress(head, (lambda item: by_number.get(item.get(_ATTACHMENT, -1), item)) if attachments else None)

@@ -13,11 +13,9 @@ from __future__ import annotations
 import json
 import math
 import time
-from collections.abc import Mapping
-from typing import Any, NamedTuple
 
-#: How a change was learned. A list can miss states between two of its results, a watch cannot.
-WATCH, LIST = "watch", "list"
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry, entries_from_json
+
 #: An entry without a key: all changes before its time are in the log.
 CONFIRMED = "confirmed"
 #: A reader asks for a confirmation by adding a byte to the file with this suffix.
@@ -25,38 +23,8 @@ REQUESTS = ".requests"
 #: Seconds to wait for the recorder.
 _PATIENCE = 30
 
-#: Kind, namespace and name.
-Key = tuple[str, ...]
 
-
-class LogEntry(NamedTuple):
-    """A change of one object, or without a key, a confirmation."""
-
-    time: float
-    kind: str
-    how: str
-    key: Key = ()
-    #: The reduced object, None after its deletion. Of a confirmation: why no later one is to be expected.
-    value: Any = None
-
-
-def key_of(item: Mapping[str, Any]) -> Key:
-    """Return what identifies an object."""
-    return item["kind"], item["metadata"].get("namespace") or "", item["metadata"]["name"]
-
-
-class FinishedLog:
-    """The changes since the snapshot with a SHA-256, when no more follow."""
-
-    def __init__(self, sha256: str, changes: list[LogEntry]) -> None:
-        self.sha256, self.changes = sha256, changes
-
-    def wait_for(self, moment: float) -> str:
-        """Return why changes up to a moment are missing; empty if none is."""
-        return ""
-
-
-class ChangeLog(FinishedLog):
+class ChangeLog:
     """Reads the file while it grows. Raises ``ValueError`` if it no longer exists.
 
     Of the changes before ``since``, only the last one of each object is parsed and kept.
@@ -66,7 +34,9 @@ class ChangeLog(FinishedLog):
         self._path, self._position = path, 0
         header, *lines = self._new_lines()
         sha256, start, _kinds = json.loads(header)
-        super().__init__(sha256, [])
+        #: That of the snapshot.
+        self.sha256: str = sha256
+        self.changes: list[LogEntry] = []
         #: The time from which all states are known.
         self.start: float = start
         self._confirmed = LogEntry(-math.inf, "", CONFIRMED)
@@ -97,11 +67,10 @@ class ChangeLog(FinishedLog):
         return ""
 
     def _add(self, lines: list[bytes]) -> None:
-        for at, kind, how, key, value in json.loads(b"[%s]" % b",".join(lines)):
-            entry = LogEntry(at, kind, how, tuple(key), value)
-            if key:
+        for entry in entries_from_json(json.loads(b"[%s]" % b",".join(lines))):
+            if entry.key:
                 self.changes.append(entry)
-            elif how == CONFIRMED:
+            elif entry.how == CONFIRMED:
                 self._confirmed = entry
 
     def _new_lines(self) -> list[bytes]:

@@ -9,16 +9,18 @@ import gzip
 import hashlib
 import json
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import earlier_runs_fact
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.audit import ModuleAudit, Read, audit
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import Changes, LogEntry, entries_from_json
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison, earlier_runs_fact
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import PARAMETERS
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputFile, read_text
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import COLLECTED_NODE
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import LogEntry
 
 #: Options of earlier runs that can contain whole objects. An audit inherits none of them.
 _INPUTS = ("services", "endpoint_slices", "objects", "pools", "hosts", "bgp_configuration")
@@ -38,6 +40,15 @@ class Collected:
     services: str = ""
     created: float = field(default_factory=time.time)
 
+    def audit(self, comparisons: Sequence[Comparison]) -> list[ModuleAudit]:
+        """Repeat the audit. The changes count only if the comparisons have the objects that they refer to."""
+        first = comparisons[0]
+        is_same_cluster = self.changes and services_digest(first.objects or ()) == self.services
+        changes = Changes((first.params.cluster_sha256 or "") if is_same_cluster else "", self.changes, self.problem)
+        reads = [Read(CapturedState(state), start) for state, start in zip(self.states, self.starts)]
+        return [audited._replace(result=audited.result._replace(collected=self.created))
+                for audited in audit(comparisons, reads, changes)]
+
     def to_bytes(self) -> bytes:
         """Return the content of the node's file."""
         start = min(self.starts)
@@ -53,7 +64,7 @@ def read_collected(file: InputFile) -> Collected:
     """Read the file of a node. Raises ``ValueError`` and ``StateError``."""
     try:
         found = Collected(**COLLECTED_NODE.read(json.loads(read_text(file.path)), file.title))
-        found.changes = [LogEntry(at, kind, how, tuple(key), value) for at, kind, how, key, value in found.changes]
+        found.changes = entries_from_json(found.changes)
         if not 0 < len(found.states) == len(found.starts) or any(
                 one.keys() != {"parts", "errors", "facts", "notes"} for one in found.states):
             raise ValueError("the state of the node is incomplete")

@@ -21,14 +21,10 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry, key_of
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Listing
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import (
-    CONFIRMED,
-    REQUESTS,
-    LogEntry,
-    key_of,
-)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import CONFIRMED, REQUESTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.history import History, version_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects

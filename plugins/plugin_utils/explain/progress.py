@@ -10,12 +10,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from uuid import UUID, uuid4
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import unpack
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import state_in
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
@@ -78,7 +77,7 @@ class Progress:
         """Return the state of a node that was saved or read, or why there is none."""
         if not self.saves:
             response = self.responses[node]
-            return response if isinstance(response, Cause) else CapturedState(unpack(response)["state"])
+            return response if isinstance(response, Cause) else state_in(response)
         try:
             saved = find_node(self.saves, node)
             return saved.state() if saved.files else Cause(

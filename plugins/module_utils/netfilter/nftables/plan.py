@@ -112,10 +112,11 @@ def _changed_elements(before: Mapping[str, str], after: Mapping[str, str]) -> tu
 
 def _same_declaration(one: NftSet | NftChain, other: NftSet | NftChain) -> bool:
     """Old kernels have no comments, and the size of a set with clients depends on the version of nft."""
-    return one.declaration == other.declaration or _essential(one.declaration) == _essential(other.declaration)
+    return one.declaration == other.declaration or essential(one.declaration) == essential(other.declaration)
 
 
-def _essential(declaration: Sequence[str]) -> list[str]:
+def essential(declaration: Sequence[str]) -> list[str]:
+    """Return the lines of a declaration that are compared."""
     return [line for line in declaration if not line.startswith(("comment ", "size "))]
 
 

@@ -1,0 +1,143 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Audits a node: one function for a live node, for its state at an earlier time, and for saved files."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import Changes, services_in
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Compared, Comparison
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.window import Window
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, WARNING, Code, Finding, text_of
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import RULE_IN_FRONT
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+
+if TYPE_CHECKING:
+    from ansible_collections.metal.nodenet.plugins.module_utils.audit.unmatched import Unmatched
+
+CHANGES_UNKNOWN = Code("changes-unknown", WARNING,
+                       "the API server failed during the audit, so differences may be changes of the cluster",
+                       "Check the connection to the API server, and run the audit again", whole_node=True)
+
+
+class Read(NamedTuple):
+    """One read of a node."""
+
+    node: NodeState
+    #: The rules are right if they match a state that the cluster had since this time. See ``LogEntry.time``.
+    start: float = 0
+
+
+class ModuleAudit(NamedTuple):
+    """The audit of the rules of one module."""
+
+    module: str
+    result: RunResult
+    diagnosis: Sequence[Finding] = ()
+    #: Set if the rules differ, and changes of a few services that were not known yet could be the only reason.
+    unmatched: Unmatched | None = None
+
+    @property
+    def findings(self) -> list[Finding]:
+        """The findings of the comparison, and those of the diagnosis."""
+        is_evaluated = self.module == KUBE_NAT_CHAINS.name and all(
+            finding.code != NOT_DIAGNOSED.name for finding in self.diagnosis)
+        return [*(finding for finding in findings_of(self.module, self.result)
+                  if not is_evaluated or finding.code != RULE_IN_FRONT.name), *dict.fromkeys(self.diagnosis)]
+
+    @property
+    def alarms(self) -> set[str]:
+        """The services about which the diagnosis has more than a note. A change of theirs could be the reason."""
+        return services_in(name for finding in self.diagnosis if finding.severity != NOTE for name in finding.subject)
+
+    def without_differences(self) -> ModuleAudit:
+        """Return the audit as it is if later changes explain :attr:`unmatched`."""
+        result = self.result
+        summary = PlanSummary(notes=result.summary.notes if result.summary else ())
+        return ModuleAudit(self.module, RunResult(summary, timings=result.timings, detected=result.detected,
+                                                  warnings=result.warnings), self.diagnosis)
+
+    def to_json(self) -> dict[str, Any]:
+        """Return an entry of the result ``modules``."""
+        return {**self.result.to_json(self.findings), "warnings": list(map(text_of, self.result.warnings))}
+
+
+def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Changes,
+          expects_changes: bool = False) -> list[ModuleAudit]:
+    """Compare the last read with all states that the cluster had since its start, and diagnose it.
+
+    An earlier read, which has differed too, tells which differences last. ``expects_changes``: the caller will learn
+    of further changes, and needs :attr:`ModuleAudit.unmatched`. An error is a result, too.
+    """
+    audits = [_audit_module(comparison, reads, changes if comparison.params.cluster_sha256 == changes.sha256 else None,
+                            expects_changes) for comparison in comparisons]
+    if not changes.problem or not any(audited.result.changed for audited in audits):
+        return audits
+    warning = CHANGES_UNKNOWN.finding(
+        f"the differences may be changes of the cluster during the audit: {changes.problem}")
+    return [audited._replace(result=audited.result._replace(warnings=[*audited.result.warnings, warning]))
+            for audited in audits]
+
+
+def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Changes | None,
+                  expects_changes: bool) -> ModuleAudit:
+    name, snapshot, (node, start) = comparison.module.name, comparison.objects or (), reads[-1]
+    if comparison.params.saves:
+        # A node compiles each import in each run, and rarely needs this one and the next.
+        from ansible_collections.metal.nodenet.plugins.module_utils.audit.incomplete import audit_incomplete
+        if incomplete := audit_incomplete(comparison, node):
+            return ModuleAudit(name, *incomplete)
+    window = None
+    if changes and changes.entries:
+        window = Window(snapshot, changes.entries, start)
+        result, services = _compare(comparison, node, window)
+        if len(reads) > 1 and not changes.problem:
+            result = _without_unknown(comparison, result, reads, changes, window.incomplete)
+        diagnosis = comparison._replace(objects=window.with_lasting_endpoints()).diagnose(node, result, window.changing)
+    else:
+        result, services = comparison.compare(node)
+        diagnosis = comparison.diagnose(node, result, services=services)
+    if not (changes and expects_changes and services and result.changed):
+        return ModuleAudit(name, result, diagnosis)
+    from ansible_collections.metal.nodenet.plugins.module_utils.audit.unmatched import find_unmatched
+    return ModuleAudit(name, result, diagnosis, find_unmatched(services, window or Window(snapshot, (), start)))
+
+
+def _compare(comparison: Comparison, node: NodeState, window: Window) -> Compared:
+    """Return the result for a state that the node matches. If there is none, return that for the nearest one."""
+    is_proxy = comparison.module is KUBE_NAT_CHAINS
+    attempts = []
+    for others in window.other_objects((comparison.params.node_name or node.hostname()) if is_proxy else None):
+        objects = [*others, *window.unchanged] if is_proxy else others
+        attempts.append(comparison._replace(objects=objects).compare(node, window.changing))
+        if not attempts[-1].result.changed and not attempts[-1].result.error:
+            return attempts[-1]
+        del attempts[1:]
+    return attempts[0]
+
+
+def _without_unknown(comparison: Comparison, result: RunResult, reads: Sequence[Read], changes: Changes,
+                     incomplete: set[str]) -> RunResult:
+    """Return the result of the second read without the differences that states between two lists can explain."""
+    is_proxy = comparison.module is KUBE_NAT_CHAINS
+    if not result.differences or result.differences.cause or not (incomplete if is_proxy else "" in incomplete):
+        return result
+    if len({(comparison.compare(read.node).result.summary or PlanSummary()).sha256 for read in reads}) == 1:
+        # Rules that stay the same for so long do not follow the cluster.
+        return result
+    first = _compare(comparison, reads[0].node, Window(comparison.objects or (), changes.entries, reads[0].start))
+    lasting = first.result.differences.names & result.differences.names if first.result.differences else set()
+    unknown = {name for name in lasting if not is_proxy or name.partition(":")[0] in incomplete}
+    certain = lasting - unknown
+    if not certain:
+        return RunResult(warnings=result.warnings, detected=result.detected, not_judged=sorted(unknown))
+    # The effects on traffic include those of the other services.
+    return result._replace(not_judged=sorted(unknown), differences=result.differences.only(certain), traffic=None)

@@ -1,0 +1,118 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The services whose rules on a node match none of their known states.
+
+A node reads its rules a second or more after the controller has sent the changes. So on a busy cluster, a healthy node
+has a few such services. It returns only their rules, and the controller checks them against the later changes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import fields
+from functools import partial
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry, service_of, services_in
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.service_rules import desired_texts, deviations
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.services import ServiceComparison
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.window import States, Window
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, read_cluster
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, ProxyOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
+
+#: With more services or extra texts, a node returns none. It is not just a few seconds ahead of the controller then.
+_MAX_SERVICES, _MAX_TEXTS = 500, 10000
+
+
+class Unmatched(NamedTuple):
+    """All that the controller needs to judge these services. JSON can hold it."""
+
+    mode: str
+    scheduler: str
+    version: str
+    #: The other fields of ``ProxyOptions``.
+    options: Mapping[str, Any]
+    services: Sequence[str]
+    #: Their objects at the start of the window.
+    objects: Sequence[Any]
+    #: For each family that differs: what the node has, without the texts of the services that match.
+    texts: Mapping[str, Sequence[str]]
+
+    def match(self, changes: Sequence[LogEntry], known: int, start: float) -> bool:
+        """Return whether the texts are those of states since ``start``. The node had the first ``known`` changes."""
+        window = Window(self.objects, [change for change in changes if change.time >= start], start)
+        if not window.changing.keys() >= set(self.services):
+            return False
+        # Virtual servers do not name their service, so the node cannot name a new one.
+        new = {service_of(change.value) for change in changes[known:] if change.kind == "Service" and change.value}
+        version = PROXY_VERSIONS[self.version]
+        options = ProxyOptions(version, **self.options)
+        services = [[read_cluster(state, version) for state in states]
+                    for name, states in window.changing.items() if name in new or name in self.services]
+        for family, texts in self.texts.items():
+            render = partial(desired_texts, self.mode, self.scheduler, options, family)
+            if not (_is_mix if self.mode == IPVS else _is_choice)(
+                    set(texts), (list(map(render, states)) for states in services)):
+                return False
+        return True
+
+
+def _is_choice(current: set[str], services: Iterable[Sequence[set[str]]]) -> bool:
+    """Return whether the texts are those of one state of each service."""
+    explained: set[str] = set()
+    for states in services:
+        complete = [texts for texts in states if texts <= current]
+        if not complete:
+            return False
+        explained |= max(complete, key=len)
+    return explained == current
+
+
+def _is_mix(current: set[str], services: Iterable[Sequence[set[str]]]) -> bool:
+    """Return whether the texts are any mix of the states, which kube-proxy passes through in IPVS mode."""
+    required: set[str] = set()
+    allowed: set[str] = set()
+    for states in services:
+        required |= set.intersection(*states)
+        allowed.update(*states)
+    return required <= current <= allowed
+
+
+def find_unmatched(comparison: ServiceComparison, window: Window) -> Unmatched | None:
+    """Return the services that differ. None if other states of a few services cannot explain the differences."""
+    params, by_family = comparison.detection.params, list(deviations(comparison))
+    expressed = {family: deviation for family, deviation in by_family if deviation}
+    services = services_in(owner for deviation in expressed.values() for owner in deviation.owners)
+    # The second plan removes the rules of another mode.
+    if not 0 < len(expressed) == len(by_family) or any(comparison.plans[1:]) or len(services) > _MAX_SERVICES:
+        return None
+    cluster = comparison.clusters[by_family[0][0]]
+    given = options_for(params, cluster, comparison.context)
+    values = {field.name: getattr(given, field.name) for field in fields(given)
+              if field.name not in ("version", "is_programmed")}
+    options, texts = ProxyOptions(cluster.version, **values), {}
+    for family, (lacking, extra, _owners) in expressed.items():
+        required = partial(_required, partial(desired_texts, params.mode, params.scheduler, options, family),
+                           comparison.clusters[family], comparison.changing if params.mode == IPVS else {})
+        desired = required(lambda name: name in services)
+        # Services can share an element of a set, and no change excuses its absence while another one needs it.
+        if len(extra) > _MAX_TEXTS or not lacking <= desired or (
+                lacking and not lacking.isdisjoint(required(lambda name: name not in services))):
+            return None
+        texts[family] = sorted((desired - lacking) | extra)
+    return Unmatched(params.mode, params.scheduler, cluster.version.name, values, sorted(services),
+                     window.first_objects(services), texts)
+
+
+def _required(render: Callable[[Cluster], set[str]], cluster: Cluster, mixed: Mapping[str, States],
+              is_selected: Callable[[str], bool]) -> set[str]:
+    """Return the texts that some of the services need. Those in ``mixed`` need what all their states have."""
+    texts = render(cluster._replace(ports={
+        family: tuple(port for port in ports if is_selected(f"{port.key.namespace}/{port.key.service}"))
+        for family, ports in cluster.ports.items()}))
+    for name in filter(is_selected, mixed):
+        texts |= set.intersection(*(render(read_cluster(state, cluster.version)) for state in mixed[name]))
+    return texts
