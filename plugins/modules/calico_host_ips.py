@@ -237,14 +237,14 @@ failed_command:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.module import CALICO_HOST_IPS
 
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(**ARGUMENTS["calico_host_ips"], supports_check_mode=True), CALICO_HOST_IPS)
+    module = AnsibleModule(**CALICO_HOST_IPS.options.module_arguments(), supports_check_mode=True)
+    run_module(module, CALICO_HOST_IPS)
 
 
 if __name__ == "__main__":

@@ -247,14 +247,14 @@ failed_command:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.module import FLOATING_IP
 
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(**ARGUMENTS["floating_ip"], supports_check_mode=True), FLOATING_IP)
+    module = AnsibleModule(**FLOATING_IP.options.module_arguments(), supports_check_mode=True)
+    run_module(module, FLOATING_IP)
 
 
 if __name__ == "__main__":

@@ -111,8 +111,8 @@ options:
     default: auto
   layout:
     description:
-      - The kube-proxy version whose rules the module creates, from V(1.24) to V(1.38). It can be written as
-        C(kubectl get nodes) shows it, such as V(v1.30.2+k3s1).
+      - The kube-proxy version whose rules the module creates. It can be written as C(kubectl get nodes) shows it, such
+        as V(v1.30.2+k3s1). C(docs/compatibility.md) lists the supported versions.
       - A minor version stands for its newest patch release. V(1.33.0-5) stands for 1.33.0 to 1.33.5, which have other
         base chains in nftables mode.
       - With V(auto), the module detects it. If nothing on the node or in the cluster tells the version, it is the
@@ -418,14 +418,14 @@ failed_command:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(**ARGUMENTS["kube_nat_chains"], supports_check_mode=True), KUBE_NAT_CHAINS)
+    module = AnsibleModule(**KUBE_NAT_CHAINS.options.module_arguments(), supports_check_mode=True)
+    run_module(module, KUBE_NAT_CHAINS)
 
 
 if __name__ == "__main__":

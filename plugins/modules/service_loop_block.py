@@ -223,14 +223,14 @@ failed_command:
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.module import SERVICE_LOOP_BLOCK
 
 
 def main() -> None:
     """Run the module."""
-    run_module(AnsibleModule(**ARGUMENTS["service_loop_block"], supports_check_mode=True), SERVICE_LOOP_BLOCK)
+    module = AnsibleModule(**SERVICE_LOOP_BLOCK.options.module_arguments(), supports_check_mode=True)
+    run_module(module, SERVICE_LOOP_BLOCK)
 
 
 if __name__ == "__main__":

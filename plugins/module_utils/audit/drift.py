@@ -8,7 +8,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import NOT_DELIVERED, NOT_MASQUERADED
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DELIVERED, NOT_MASQUERADED
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     DRIFT,
     ERROR,

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, NOTE, REWRITE, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import place_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Step
 
@@ -18,6 +18,11 @@ FAILS, UNKNOWN, WORKS = "fails", "unknown", "works"
 UNCERTAIN = Code(
     "uncertain", NOTE, "the result depends on something that cannot be evaluated, such as a rate limit or a queue",
     "Check what the named rule does, or test a real connection with nodenet_connect of metal.nodenet.explain")
+#: The modules that write report these two as well, and must not import the checks for that.
+NOT_DELIVERED = Code("not-delivered", DRIFT,
+                     "connections to these services fail, because the rules are not the desired ones", REWRITE)
+NOT_MASQUERADED = Code("not-masqueraded", DRIFT,
+                       "connections keep their source address, because the rules are not the desired ones", REWRITE)
 NOT_DIAGNOSED = Code(
     "not-diagnosed", NOTE,
     "a part of the node is unknown, no route leads to pods, a check has failed, or a [limit](explain.md#limits) was "

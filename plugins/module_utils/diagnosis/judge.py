@@ -11,7 +11,13 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, UNCERTAIN, UNKNOWN, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
+    FAILS,
+    NOT_DELIVERED,
+    UNCERTAIN,
+    UNKNOWN,
+    Cause,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import NODE_ITSELF, OTHER_NODES, OUTSIDE
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED, NO_ROUTE, UNTRACKED, drop_of
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import (
@@ -21,7 +27,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends 
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED, Intent, endpoint_of
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import (
-    NOT_DELIVERED,
     REDIRECTED,
     undelivered,
     unknown_translation,

@@ -5,13 +5,20 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, NOT_DIAGNOSED, UNKNOWN, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
+    FAILS,
+    NOT_DELIVERED,
+    NOT_DIAGNOSED,
+    NOT_MASQUERADED,
+    UNKNOWN,
+    Cause,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import OTHER_NODES, OUTSIDE
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED, drop_of
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, NODE_PORT
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent, endpoint_of, refusal
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import LOCAL_POD
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, NOTE, REWRITE, Code
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN as UNKNOWN_SEVERITY
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import replacing_proxies
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
@@ -19,10 +26,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, DROP, REJECT
 
-NOT_DELIVERED = Code("not-delivered", DRIFT,
-                     "connections to these services fail, because the rules are not the desired ones", REWRITE)
-NOT_MASQUERADED = Code("not-masqueraded", DRIFT,
-                       "connections keep their source address, because the rules are not the desired ones", REWRITE)
 OTHER_PROXY = Code("other-proxy", UNKNOWN_SEVERITY,
                    "the node has Cilium or another proxy, and neither kube-proxy nor its service rules",
                    "Check services with the tools of that proxy")

@@ -133,6 +133,8 @@ class NatOptions(CalicoOptions):
 class MasqueradeOptions(NatOptions):
     """Options of ``calico_masq``."""
 
+    INPUTS = ("pools", "cluster")
+
     pools: Sequence[dict[str, Any]] | None = option("list", elements="dict")
     hosts: Sequence[object] = option("list", [], elements="raw")
     allow_empty: bool = option("bool", False)
@@ -184,6 +186,8 @@ class MasqueradeOptions(NatOptions):
 class FloatingIPOptions(NatOptions):
     """Options of ``floating_ip``."""
 
+    INPUTS = ("mappings", "objects", "cluster")
+
     mappings: Sequence[object] | None = option("list", elements="dict", options={
         "external": {"type": "str", "required": True}, "internal": {"type": "str", "required": True},
         "endpoint": {"type": "str"}})
@@ -218,6 +222,8 @@ class FloatingIPOptions(NatOptions):
 @dataclass(frozen=True)
 class ServiceLoopOptions(CalicoOptions):
     """Options of ``service_loop_block``."""
+
+    INPUTS = ("cidrs", "bgp_configuration", "cluster")
 
     cidrs: Sequence[str] | None = option("list", elements="str")
     bgp_configuration: object = option("raw")

@@ -33,6 +33,8 @@ class DetectLocal(TypedDict):
 class ProxyParams(ModuleOptions):
     """What a task asks for. ``ProxyOptions`` combines it with the node. Detected options have kube-proxy's defaults."""
 
+    INPUTS = ("cluster", "services")
+
     services: Sequence[dict[str, Any]] | None = option("list", elements="dict")
     endpoint_slices: Sequence[dict[str, Any]] | None = option("list", elements="dict")
     node_labels: Mapping[str, Any] | None = option("dict")
@@ -56,6 +58,11 @@ class ProxyParams(ModuleOptions):
     scheduler: str = "rr"
     strict_arp: bool = False
     exclude_cidrs: Sequence[str] = ()
+
+    @classmethod
+    def module_arguments(cls) -> dict[str, Any]:
+        return {**super().module_arguments(), "mutually_exclusive": [cls.INPUTS, ("cluster", "endpoint_slices")],
+                "required_by": {"endpoint_slices": ["services"]}}
 
     @property
     def pod_cidrs(self) -> Sequence[str]:

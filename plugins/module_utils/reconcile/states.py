@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass
+from typing import Any, ClassVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import AUTO
@@ -17,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEF
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effects import EFFECTS
 
 STATES = ("present", "absent", "rendered", "gathered")
+_COMPUTING = ("present", "rendered")
 
 
 @dataclass(frozen=True)
@@ -46,7 +48,7 @@ class RunOptions(OptionTable):
     @property
     def has_desired_state(self) -> bool:
         """True if the run computes rules from its input."""
-        return self.state in ("present", "rendered")
+        return self.state in _COMPUTING
 
     @property
     def is_audit(self) -> bool:
@@ -66,6 +68,16 @@ class ModuleOptions(RunOptions):
     #: Only some modules have these two as options.
     allow_empty: bool = False
     review: bool = False
+    #: A run that computes rules needs exactly one of these options. Empty if it needs none.
+    INPUTS: ClassVar[tuple[str, ...]] = ()
+
+    @classmethod
+    def module_arguments(cls) -> dict[str, Any]:
+        """Return the keyword arguments of ``AnsibleModule``."""
+        if not cls.INPUTS:
+            return {"argument_spec": cls.argument_spec()}
+        return {"argument_spec": cls.argument_spec(), "mutually_exclusive": [cls.INPUTS],
+                "required_if": [("state", state, cls.INPUTS, True) for state in _COMPUTING]}
 
 
 def check_numbers(lock_timeout: int, diff_limit: int) -> None:

@@ -7,10 +7,15 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, NOT_DIAGNOSED, UNKNOWN, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
+    FAILS,
+    NOT_DIAGNOSED,
+    NOT_MASQUERADED,
+    UNKNOWN,
+    Cause,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.pod_routes import POD_ROUTE
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import UNMASQUERADED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import NOT_MASQUERADED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams

@@ -117,9 +117,9 @@ argument_specs:
         default: '0x0'
       kube_nat_layout:
         description:
-          - The kube-proxy version whose rules the module creates, from V(1.24)
-            to V(1.38). It can be written as C(kubectl get nodes) shows it, such
-            as V(v1.30.2+k3s1).
+          - The kube-proxy version whose rules the module creates. It can be written
+            as C(kubectl get nodes) shows it, such as V(v1.30.2+k3s1). C(docs/compatibility.md)
+            lists the supported versions.
           - A minor version stands for its newest patch release. V(1.33.0-5) stands
             for 1.33.0 to 1.33.5, which have other base chains in nftables mode.
           - With V(auto), the module detects it. If nothing on the node or in the
