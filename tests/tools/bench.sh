@@ -9,7 +9,7 @@ set -euo pipefail
 
 cd "$(dirname "$0")/../.."
 : "${ANSIBLE_COLLECTIONS_PATH:?use make}"
-[ $# != 0 ] || set -- payload render kernel nftables connections effects fleet verify diagnosis files follow first_packet limits
+[ $# != 0 ] || set -- payload render kernel nftables connections effects fleet verify controller diagnosis files follow first_packet limits
 
 if [ "$(id -u)" != 0 ]; then
     printf 'The benchmarks create network namespaces with iptables rules, which requires root.\n' >&2
@@ -19,5 +19,6 @@ printf '%s cores, %s, load %s, Debian %s, %s\n' "$(nproc)" "$(uname -sr)" "$(cut
     "$(cat /etc/debian_version 2>/dev/null || echo none)" "$(iptables-nft --version)"
 for name in "$@"; do
     printf '\n=== %s\n' "$name"
+    [ "$name" != controller ] || tests/tools/setup.sh lab
     python "tests/bench/$name.py"
 done

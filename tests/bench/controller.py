@@ -1,0 +1,131 @@
+"""Measure the CPU time of the controller for verify over SSH: ``python tests/bench/controller.py`` (as root).
+
+Arguments: ``[SERVICES [FEW MANY]]``. The lab has a real API server, and three nodes with kube-proxy: iptables with both
+backends, and nftables. Each playbook runs with FEW and with MANY hosts, which share these nodes but each have their own
+SSH connection. The difference gives the cost of one more host. The rest is the fixed cost of a run: starting Ansible,
+reading the cluster and writing the reports. Ansible has its default settings, so it does not use pipelining.
+"""
+
+from __future__ import annotations
+
+import json
+import sys
+import tempfile
+from contextlib import ExitStack, nullcontext
+from ipaddress import IPv4Address
+from pathlib import Path
+from typing import NamedTuple
+
+sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
+
+from lab import objects, readme
+from lab.cluster import Lab
+from lab.network import NUMBERS, node_address
+from support.builders import service
+from support.waiting import wait_until
+
+_CHANGES_PER_SECOND = 2
+_ROW = "{:<14} {:>10} {:>9} {:>6} {:>14} {:>14}"
+_PING = [{"hosts": "all", "gather_facts": False, "become": True, "tasks": [{"ansible.builtin.ping": None}]}]
+#: Runs a command, and waits also for the processes that outlive it: SSH connections and the recorder of changes.
+_TIME = """
+import ctypes, os, resource, subprocess, sys
+PR_SET_CHILD_SUBREAPER = 36
+assert ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0
+status = subprocess.call(sys.argv[1:])
+try:
+    while True:
+        os.wait()
+except ChildProcessError:
+    print(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]))
+sys.exit(status)
+"""
+
+
+class Cost(NamedTuple):
+    """CPU seconds of the controller and of all nodes, and how often a module was run."""
+
+    controller: float
+    nodes: float
+    module_runs: int
+
+
+def main(services: int = 3000, few: int = 3, many: int = 33) -> None:
+    with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
+        lab = Lab(Path(folder), cleanup)
+        add_services(lab, services)
+        print(f"{services} services, {few} and {many} hosts. busy: {_CHANGES_PER_SECOND} changes per second")
+        print("fixed, per host: CPU seconds of ansible-playbook and all its processes, including ssh")
+        print("node per host: CPU seconds of sshd and all its processes\n")
+        print(_ROW.format("playbook", "fixed", "per host", "/ping", "node per host", "runs per host"))
+        compare(lab, few, many)
+
+
+def add_services(lab: Lab, total: int) -> None:
+    """Add Services with three endpoints until there are ``total``, and wait until all kube-proxies have them."""
+    present = len(lab.api.request("GET", "/api/v1/services")["items"])
+    # They would write their rules many times meanwhile.
+    for proxy in lab.proxies.values():
+        proxy.stop()
+    for number in range(present, total):
+        name, port = f"svc{number}", {"name": "main", "port": 80, "targetPort": objects.SERVER_PORT, "protocol": "TCP"}
+        addresses = [f"10.244.{node}.{30 + number % 200}" for node in NUMBERS]
+        lab.api.put(service(name, ports=[port], clusterIP=str(IPv4Address("10.97.0.0") + number)),
+                    objects.endpoints(name, addresses))
+    for proxy in lab.proxies.values():
+        proxy.start()
+
+
+def compare(lab: Lab, few: int, many: int) -> None:
+    """Print one line for each playbook."""
+    lab.ctl.write("ping.yml", json.dumps(_PING))
+    # Python compiles the files of Ansible and of the collection in their first run.
+    _measure(lab, "metal.nodenet.verify", 1)
+    ping = 0.0
+    for title, playbook, cluster in (("ping", "ping.yml", nullcontext()),
+                                     ("verify, quiet", "metal.nodenet.verify", nullcontext()),
+                                     ("verify, busy", "metal.nodenet.verify", lab.churn(_CHANGES_PER_SECOND))):
+        with cluster as churn:
+            small, large = (_measure(lab, playbook, hosts) for hosts in (few, many))
+        assert not churn or churn.changes >= 0.9 * _CHANGES_PER_SECOND * churn.seconds, "the cluster changed too slowly"
+        controller, nodes, runs = ((more - less) / (many - few) for less, more in zip(small, large))
+        ping = ping or controller
+        print(_ROW.format(title, f"{small.controller - few * controller:.1f}", f"{controller:.3f}",
+                          f"{controller / ping:.1f}", f"{nodes:.2f}", f"{runs:.2f}"), flush=True)
+
+
+def _measure(lab: Lab, playbook: str, hosts: int) -> Cost:
+    lab.ctl.write("hosts.json", json.dumps({"all": {
+        "hosts": {f"host{number}": {"ansible_host": node_address(NUMBERS[number % len(NUMBERS)])}
+                  for number in range(hosts)},
+        "vars": {"ansible_user": readme.USER, "ansible_control_path": "/run/ssh-{{ inventory_hostname }}",
+                 "ansible_python_interpreter": "/usr/bin/python3",
+                 "nodenet_cluster_api": {"kubeconfig": "~/.kube/config"}}}}))
+    for node in lab.nodes.values():
+        node.write("/etc/sudoers.d/log", "Defaults logfile=/run/sudo.log\n")
+        node.write("/run/sudo.log", "")
+    before = _node_seconds(lab)
+    # These are the default arguments of ssh, except that idle connections end sooner.
+    run = lab.ctl.run("env", "ANSIBLE_SSH_ARGS=-C -o ControlMaster=auto -o ControlPersist=5s", "python", "-c", _TIME,
+                      "ansible-playbook", "-i", "hosts.json", playbook)
+    assert run.returncode == 0, run.stdout[-5000:] + run.stderr[-5000:]
+    if playbook != "ping.yml":
+        report = json.loads((lab.home / ".nodenet/verify.json").read_text())
+        assert report["counts"]["ok"] == hosts, report["counts"]
+        assert not {"not-diagnosed", "not-judged"} & {finding["code"] for finding in report["findings"]}
+    return Cost(float(run.stdout.split()[-1]), _node_seconds(lab) - before,
+                sum(node.exec("cat", "/run/sudo.log").count("COMMAND=") for node in lab.nodes.values()))
+
+
+def _node_seconds(lab: Lab) -> float:
+    """Return the CPU time of all SSH sessions that have ended. sshd or process 1 has waited for their processes."""
+    ticks = 0
+    for node in lab.nodes.values():
+        wait_until(lambda node=node: node.exec("pgrep", "--count", "sshd") == "1\n", "all SSH sessions have ended")
+        for pid in ("1", node.exec("pgrep", "sshd").strip()):
+            ticks += sum(map(int, node.exec("cat", f"/proc/{pid}/stat").rpartition(")")[2].split()[13:15]))
+    return ticks / int(lab.ctl.exec("getconf", "CLK_TCK"))
+
+
+if __name__ == "__main__":
+    main(*map(int, sys.argv[1:]))
