@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
 from support.agent import Agent
+from support.audits import alarms, audit_saved
 from support.cluster_api import cluster_api
 from support.follower import follower, write_options
 from support.node import Node, Result
@@ -177,6 +178,18 @@ def test_service_cidrs_are_compared(one: Recorded, tmp_path: Path, cidrs: list[s
         assert one.run(check=True)["changed"] == differs_beside_proxy
     assert one.run()["changed"] == differs
     assert not one.run()["changed"]
+
+
+@pytest.mark.parametrize(("table", "cidrs", "expected"), [
+    (_OLD, None, {"service-cidrs-unknown"}), (_OLD, ["10.96.0.0/16"], set()), (_UPGRADED, None, set())],
+    ids=["unknown", "known", "no rule"])
+def test_an_audit_without_service_cidrs_names_the_rule(tmp_path, table, cidrs, expected):
+    (tmp_path / "node1.nft").write_text(table)
+    objects = json.loads((_DATA / "cluster.json").read_text().replace("node-1", "node1"))["items"][:-1]
+    if cidrs:
+        objects.append(_service_cidr(*cidrs))
+    result = audit_saved(objects, tmp_path / "node1", families=["ipv4"])
+    assert alarms(result).keys() == expected, alarms(result)
 
 
 def test_a_running_proxy_may_lack_the_rule(one: Recorded, tmp_path: Path) -> None:

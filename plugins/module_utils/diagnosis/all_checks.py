@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks imp
     pod_routes,
     proxy_options,
     reverse_path,
+    service_cidrs,
     tunnels,
     udp_flows,
 )
@@ -27,6 +28,7 @@ CHECKS = (
     old_tables.CHECK,
     endpoints.CHECK,
     proxy_options.CHECK,
+    service_cidrs.CHECK,
     delivery.CHECK,
     pod_routes.CHECK,
     address_conflicts.CHECK,

@@ -1,0 +1,33 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Names the rule of nftables mode that cannot be compared if the input has no ServiceCIDR."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import service_cidrs
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+
+SERVICE_CIDRS_UNKNOWN = Code(
+    "service-cidrs-unknown", UNKNOWN,
+    "the node drops traffic to unused cluster IPs, and the input has no ServiceCIDR to tell in which networks it "
+    "should. All other rules were compared",
+    "Add servicecidrs to the export of the cluster, or allow the verb list for them")
+
+
+def _of_family(view: NodeView) -> Iterator[Finding]:
+    table = view.state.table(view.family, TABLE)
+    if table and (networks := service_cidrs(table)):
+        yield SERVICE_CIDRS_UNKNOWN.finding(
+            "the input contains no ServiceCIDR, so the rule that drops traffic to unused addresses in "
+            f"{', '.join(networks)} is not compared. Add servicecidrs to the export")
+
+
+CHECK = Check("ServiceCIDRs", of_family=_of_family, needs_pod_routes=False,
+              applies=lambda view: isinstance(view, NftablesView) and not view.cluster.service_cidrs)
