@@ -113,7 +113,7 @@ def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Change
 
 def _compare(comparison: Comparison, node: NodeState, window: Window) -> Compared:
     """Return the result for a state that the node matches. If there is none, return that for the nearest one."""
-    is_proxy = comparison.module is KUBE_NAT_CHAINS
+    is_proxy = comparison.module.has_services
     attempts = []
     for others in window.other_objects((comparison.params.node_name or node.hostname()) if is_proxy else None):
         objects = [*others, *window.unchanged] if is_proxy else others
@@ -127,7 +127,7 @@ def _compare(comparison: Comparison, node: NodeState, window: Window) -> Compare
 def _without_unknown(comparison: Comparison, result: RunResult, reads: Sequence[Read], changes: Changes,
                      incomplete: set[str]) -> RunResult:
     """Return the result of the second read without the differences that states between two lists can explain."""
-    is_proxy = comparison.module is KUBE_NAT_CHAINS
+    is_proxy = comparison.module.has_services
     if not result.differences or result.differences.cause or not (incomplete if is_proxy else "" in incomplete):
         return result
     if len({(comparison.compare(read.node).result.summary or PlanSummary()).sha256 for read in reads}) == 1:

@@ -98,7 +98,7 @@ class Comparison(NamedTuple):
 
     @property
     def _has_services(self) -> bool:
-        return self.module is KUBE_NAT_CHAINS and self.params.state == "present"
+        return self.module.has_services and self.params.state == "present"
 
     def diagnose(self, node: NodeState, result: RunResult, changing: Collection[str] = (),
                  services: ServiceComparison | None = None) -> list[Finding]:

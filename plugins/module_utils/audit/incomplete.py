@@ -9,7 +9,6 @@ The node's own rules stand in for the objects. So they are not compared, but oth
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -22,22 +21,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import mode_of_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, cluster_for
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, read_cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, NFTABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.programmed import (
     ProgrammedPort,
-    ports_in_rules,
-    ports_in_table,
+    programmed_ports,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import is_ipv6_server, split_key, split_port
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import merge_backends
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
@@ -57,13 +51,12 @@ def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Fin
         return (RunResult(not_compared=reason), []) if reason else None
     objects, params = comparison.objects, comparison.params
     kinds = [] if objects is None or params.allow_empty else missing_kinds(objects, ("Service", "EndpointSlice"))
-    is_nftables = TABLE in node.table_names()
     reasons = [*([describe_missing("the input", kinds, objects or ())] if kinds else ()),
-               *filter(None, [] if is_nftables else [
+               *filter(None, [] if mode_of_rules(node).table else [
                    _lacking_rules(node, ("nat", "filter") if node.virtual_servers() else TABLES)])]
     if not reasons:
         return None
-    ports = _programmed(node, is_nftables)
+    ports = programmed_ports(node)
     if kinds == ["EndpointSlice"] and len(reasons) == 1 and ports and not any(
             one.endpoints for found in ports.values() for one in found):
         # The node agrees that there are no endpoints.
@@ -76,7 +69,7 @@ def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Fin
         findings += _missing_services(cluster, ports)
         # Virtual servers have no names.
         if all(found[0].name for found in ports.values()):
-            findings += _diagnose(params, objects or (), node, is_nftables, ports, cluster)
+            findings += _diagnose(params, objects or (), node, ports, cluster)
             reasons.append(f"Only the {sum(map(len, ports.values()))} service ports in the node's rules were checked")
     return RunResult(not_compared=". ".join(reasons), warnings=list(node.warnings)), findings
 
@@ -91,23 +84,6 @@ def _lacking_rules(node: NodeState, tables: Sequence[str]) -> str:
     return f"{node.bundle} lacks the iptables table {' and '.join(missing)} of this node" if missing else ""
 
 
-def _programmed(node: NodeState, is_nftables: bool) -> dict[str, list[ProgrammedPort]]:
-    """Return the service ports of each family whose service rules were saved."""
-    ports = {}
-    for family in FAMILIES:
-        with suppress(BackendError):
-            if is_nftables:
-                ports[family] = list(ports_in_table(node.table(family, TABLE) or EMPTY_TABLE))
-            elif any(IPVS_SIGN in dump.text for dump in node.dumps(family).values()):
-                ports[family] = [ProgrammedPort("", *split_key(key), list(map(split_port, one.real_servers)))
-                                 for key, one in (node.virtual_servers() or {}).items()
-                                 if is_ipv6_server(key) == (family == IPV6)]
-            else:
-                ports[family] = [one for dump in node.dumps(family).values() if dump.tables.keys() >= {"nat", "filter"}
-                                 for one in ports_in_rules(dump.tables)]
-    return {family: found for family, found in ports.items() if found}
-
-
 def _missing_services(cluster: Cluster, ports: Mapping[str, Sequence[ProgrammedPort]]) -> Iterator[Finding]:
     served = {(one.cluster_ip, one.protocol, one.port) for found in ports.values() for one in found}
     names = sorted({one.name for family in ports for one in cluster.ports[family]
@@ -116,7 +92,7 @@ def _missing_services(cluster: Cluster, ports: Mapping[str, Sequence[ProgrammedP
         yield RULES_MISSING.finding("missing", names, module=KUBE_NAT_CHAINS.name)
 
 
-def _diagnose(given: ProxyParams, items: Sequence[Any], node: NodeState, is_nftables: bool,
+def _diagnose(given: ProxyParams, items: Sequence[Any], node: NodeState,
               ports: Mapping[str, Sequence[ProgrammedPort]], cluster: Cluster) -> Iterator[Finding]:
     name = given.node_name or node.hostname()
     if name not in cluster.nodes:
@@ -125,7 +101,7 @@ def _diagnose(given: ProxyParams, items: Sequence[Any], node: NodeState, is_nfta
     others = [one for one in items if one["kind"] not in ("Service", "EndpointSlice")]
     for family, found in ports.items():
         params = replace(given, node_name=name, families=[family], allow_empty=True,
-                         mode=NFTABLES if is_nftables else IPTABLES)
+                         mode=mode_of_rules(node).name)
         context = audit_context(params, (), node, PROXY_CHAINS)
         objects = [*others, *_as_objects(found, family)]
         detected = KUBE_NAT_CHAINS.detect(params, context, EarlierRuns({}, frozenset()), objects)

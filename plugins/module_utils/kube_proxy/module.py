@@ -259,4 +259,4 @@ def _mask(text: str) -> int:
 
 KUBE_NAT_CHAINS = ModuleDefinition(
     "kube_nat_chains", ProxyParams, TABLES, build, partial(absent_state, shared_with_kubelet=True), detect,
-    needed_kinds, refuses_empty=True, facts=facts, review=review, observed_changes=observed_changes)
+    needed_kinds, refuses_empty=True, has_services=True, facts=facts, review=review, observed_changes=observed_changes)

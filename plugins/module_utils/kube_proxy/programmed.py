@@ -7,20 +7,26 @@ from __future__ import annotations
 
 import re
 from collections.abc import Collection, Iterator
+from contextlib import suppress
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import PORT_NAME
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows import chain_endpoints
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import (
     CLUSTER_IPS,
     NO_ENDPOINT_SERVICES,
     SERVICE_IPS,
+    TABLE,
     service_in,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import is_ipv6_server, split_key, split_port
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV6, Tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_comment
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 _cluster_ip_rule = re.compile(rf'-d (\S+)/\d+ -p (\w+) -m comment --comment "({PORT_NAME}) '
                               r'(?:cluster IP|has no (?:local )?endpoints)" -m \w+ --dport (\d+) ').match
@@ -40,7 +46,24 @@ class ProgrammedPort(NamedTuple):
     endpoints: Collection[tuple[str, int]]
 
 
-def ports_in_rules(tables: Tables) -> Iterator[ProgrammedPort]:
+def programmed_ports(node: NodeState) -> dict[str, list[ProgrammedPort]]:
+    """Return the service ports of each family whose service rules were saved, in whichever mode they are."""
+    ports = {}
+    for family in FAMILIES:
+        with suppress(BackendError):
+            if TABLE in node.table_names():
+                ports[family] = list(_ports_in_table(node.table(family, TABLE) or EMPTY_TABLE))
+            elif any(IPVS_SIGN in dump.text for dump in node.dumps(family).values()):
+                ports[family] = [ProgrammedPort("", *split_key(key), list(map(split_port, server.real_servers)))
+                                 for key, server in (node.virtual_servers() or {}).items()
+                                 if is_ipv6_server(key) == (family == IPV6)]
+            else:
+                dumps = [dump for dump in node.dumps(family).values() if dump.tables.keys() >= {"nat", "filter"}]
+                ports[family] = [port for dump in dumps for port in _ports_in_rules(dump.tables)]
+    return {family: of_family for family, of_family in ports.items() if of_family}
+
+
+def _ports_in_rules(tables: Tables) -> Iterator[ProgrammedPort]:
     """Yield the service ports of iptables mode."""
     chains = {name: table.chains for name, table in tables.items()}
     for table in ("nat", "filter"):
@@ -50,7 +73,7 @@ def ports_in_rules(tables: Tables) -> Iterator[ProgrammedPort]:
                                      chain_endpoints(target_of(rule), chains, {}))
 
 
-def ports_in_table(table: NftTable) -> Iterator[ProgrammedPort]:
+def _ports_in_table(table: NftTable) -> Iterator[ProgrammedPort]:
     """Yield the service ports of nftables mode."""
     def reached(text: str) -> str:
         return without_comment(" ".join(rule for name in _gotos(text) if name in table.chains

@@ -68,6 +68,8 @@ class ModuleDefinition(Generic[Params_co]):
     needed_kinds: Callable[[Detection[Params_co], set[str], RunContext], Iterable[str]] = lambda *_arguments: ()
     #: Without ``allow_empty``, the module refuses to write if a kind has no objects, even if the kind was read.
     refuses_empty: bool = False
+    #: Its rules belong to Services and their endpoints, which change all the time.
+    has_services: bool = False
     #: Return what the result depends on besides the parameters and the rules. None if results are not cached.
     facts: Callable[[Params_co, NodeState], object] | None = None
     #: Return the changes of a run's plans apart from endpoints. None if the module's rules have no endpoints.

@@ -18,9 +18,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import mode_of_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, options_for
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, IPVS, MODES, NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, MODES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.addresses import ADDRESSES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
@@ -61,7 +61,7 @@ def open_node(question: Question, node: str, state: NodeState, given: ProxyParam
         # The trace needs no options, because it follows the current rules.
         findings.append(NOT_DIAGNOSED.finding(f"the options of kube-proxy could not be checked: {error}"))
         detected, options = params, options_for(params, question.cluster, context)
-    mode = detected.mode if detected.mode in (*MODES, IPVS) else NFTABLES if TABLE in state.table_names() else IPTABLES
+    mode = detected.mode if detected.mode in (*MODES, IPVS) else mode_of_rules(state).name
     view, notes = read_view(context, mode, question.frontend.family, question.cluster, options,
                             [*question.pools, *_routed_to_nodes(question, state)])
     return OpenedNode(view, [*notes, *missing_parts(state, view.rules)], [*findings, *node_findings(context, mode)])
