@@ -100,6 +100,22 @@ def test_a_frozen_node_is_stale_although_its_service_keeps_changing(site):
 
 
 @pytest.mark.slow
+def test_without_all_changes_a_node_is_neither_stale_nor_ok(site):
+    site.log.add([LogEntry(0, "", CONFIRMED, (), "no answer")])
+    site.program(objects("10.244.1.6"))
+    findings = site.audit(lambda _run: None)
+    assert findings.keys() == {"error", "changes-unknown"}
+    assert "default/web0:http" in findings["error"] and "no answer" in findings["changes-unknown"]
+    # No change of the cluster explains a flush.
+    if site.node.options.get("mode") == "nftables":
+        site.node.exec("nft", "delete table ip kube-proxy")
+    else:
+        for option in ("-F", "-X"):
+            site.node.iptables("-t", "nat", option)
+    assert site.audit(lambda _run: None).keys() == {"flushed", "changes-unknown"}
+
+
+@pytest.mark.slow
 def test_only_the_damaged_service_is_named_among_late_changes(site):
     def meanwhile(run):
         site.log.change(objects(f"10.244.1.{run + 10}"))

@@ -184,9 +184,9 @@ def test_only_differences_that_remain_are_drift(
     set_objects(server, old)
     monkeypatch.undo()
     fleet.playbook("verify", "--limit=node2", nodenet_recheck_delay=0).failed("Drift on: node2.")
-    # The second read fails, and the first result stays.
+    # Without the changes since the first read, the node may be ahead of the controller.
     server.faults[SLICES] = [None, *[500] * 1000]
-    fleet.playbook("verify", "--limit=node2").failed("Drift on: node2. Could not be checked: no node", "fault 500")
+    fleet.playbook("verify", "--limit=node2").failed("Could not be checked: node2", "fault 500")
 
 
 @pytest.mark.slow

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module im
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import RULE_IN_FRONT
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 
 if TYPE_CHECKING:
@@ -79,12 +80,25 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
     """
     audits = [_audit_module(comparison, reads, changes if comparison.params.cluster_sha256 == changes.sha256 else None,
                             expects_changes) for comparison in comparisons]
-    if not changes.problem or not any(audited.result.changed for audited in audits):
+    if not changes.problem or not any(audited.result.changed or audited.result.error or audited.alarms
+                                      for audited in audits):
         return audits
     warning = CHANGES_UNKNOWN.finding(
         f"the differences may be changes of the cluster during the audit: {changes.problem}")
     return [audited._replace(result=audited.result._replace(warnings=[*audited.result.warnings, warning]))
             for audited in audits]
+
+
+def _without_blame(result: RunResult) -> RunResult:
+    """Return what is certain about differences if changes of the cluster may be missing: the node can be ahead."""
+    differences = result.differences or Differences()
+    if differences.cause and result.summary and result.summary.changed:
+        # No change of a service explains a flush, or another version or option.
+        return result._replace(differences=differences.only(set()), traffic=None)
+    example = f", for example in {min(differences.names)}" if differences.names else ""
+    return RunResult(warnings=result.warnings, detected=result.detected, error=(
+        f"the node differs from the last known state of the cluster{example}, but that state may be outdated. "
+        "Run the audit again"))
 
 
 def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Changes | None,
@@ -105,6 +119,8 @@ def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Change
     else:
         result, services = comparison.compare(node)
         diagnosis = comparison.diagnose(node, result, services=services)
+    if changes and changes.problem and result.changed:
+        return ModuleAudit(name, _without_blame(result), diagnosis)
     if not (changes and expects_changes and services and result.changed):
         return ModuleAudit(name, result, diagnosis)
     from ansible_collections.metal.nodenet.plugins.module_utils.audit.unmatched import find_unmatched
