@@ -11,11 +11,15 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.action.explain_step import _answer
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.modules import connection_probe
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import answer_of, format_answer
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.nodes import proxy_params
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.page import render_answer
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.progress import Progress
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
 from lab import objects
 from lab.network import NUMBERS, create_network
@@ -99,6 +103,8 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
      ("not translated (diverted)", "PREROUTING, rule 1: -g OTHER", "That agrees")),
     ("node1", "iptables-nft -t nat -F KUBE-SERVICES; iptables-nft -t nat -A PREROUTING -j ACCEPT",
      ("(not-delivered)", "That agrees")),
+    ("node1", "iptables-nft -t nat -F KUBE-SERVICES; ip link add kube-dummy-if type bridge",
+     ("but kube-router can", "(other-proxy)", "Answer:   Unknown")),
     ("node1", "iptables-nft -t raw -I PREROUTING -j NOTRACK", ("table raw", "That agrees")),
     ("node1", "iptables-nft -t nat -I PREROUTING -j DNAT --to 10.244.2.20", ("not an endpoint", "That agrees")),
     ("node1", "iptables-nft -N cali-fw-a; iptables-nft -A cali-fw-a -j DROP; iptables-nft -I FORWARD -j cali-fw-a",
@@ -109,7 +115,7 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
     ("node1", "ip route replace 10.244.2.0/24 via 192.0.2.254", ("does not lead to node2", "no reply")),
     ("node1", "iptables-nft -t nat -I POSTROUTING -j SNAT --to 192.0.2.77", ("replies go to 192.0.2.77", "no reply")),
 ])
-@pytest.mark.sampled(every=5)
+@pytest.mark.sampled(every=6)
 def test_a_fault_is_named(hosts: Hosts, node: str, command: str, expected: tuple[str, ...]) -> None:
     hosts[node].exec("sh", "-ec", command)
     _check(_explain(hosts, "web2"), f"Cause:    {node}: ", "Fix: ", *expected)
@@ -150,6 +156,19 @@ def test_an_interface_that_saved_files_lack_gives_no_share(hosts: Hosts, tmp_pat
     question = look_up(parse_names("shop/cart", "default/web1"), ITEMS)
     follower = follow(question, lambda node: SavedState(str(tmp_path / node)))
     _check(answer_of(follower, {}).summary, "It depends on: the source address or an interface on node1")
+
+
+def test_the_result_has_the_findings_with_their_nodes(hosts: Hosts, tmp_path: Path) -> None:
+    hosts["node2"].iptables("-I", "FORWARD", "-j", "DROP")
+    for name in ("node1", "node2"):
+        (tmp_path / f"{name}.iptables-save").write_text(hosts[name].save("ipv4"))
+    question = look_up(parse_names("shop/cart", "default/ingress"), ITEMS)
+    progress, traced = Progress(Follower(question), str(tmp_path), False, 10, None), []
+    for _step in range(2):
+        assert progress.advance(str, lambda node: traced.append(node) or proxy_params({})) == {}
+    assert traced == ["node1", "node2"]
+    assert [(one["code"], one["nodes"], one["subject"]) for one in _answer(progress)["findings"][:2]] == [
+        ("blocked", ["node2"], ["default/ingress:main"]), ("not-diagnosed", ["node3"], ["default/ingress:main"])]
 
 
 def test_a_probe_uses_only_pods_of_its_node(hosts: Hosts) -> None:

@@ -15,8 +15,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE,
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, intersect
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, number_range
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, intersect, only
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import number_range
 
 NO_ENDPOINTS = Code("no-endpoints", NOTE, "no pod serves these services",
                     "Check the selector of the Service, and whether its pods are ready")
@@ -43,9 +43,10 @@ class Intent(NamedTuple):
     has_current_rules: bool = False
 
 
-def endpoint_of(packets: Packets, endpoints: Iterable[Endpoint]) -> Endpoint | None:
+def endpoint_of(view: NodeView, packets: Packets, endpoints: Iterable[Endpoint]) -> Endpoint | None:
     """Return the endpoint that packets are addressed to."""
-    return next((endpoint for endpoint in endpoints if network_ranges(endpoint.ip) == packets.destination
+    address = "" if only(packets.destination) is None else view.rules.address_text(packets.destination[0])
+    return next((endpoint for endpoint in endpoints if endpoint.ip == address
                  and number_range(endpoint.target.rpartition(":")[2]) == packets.destination_port), None)
 
 

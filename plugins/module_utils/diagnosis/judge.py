@@ -137,7 +137,7 @@ def _wrong_destination(branch: Branch, intent: Intent, steps: Sequence[Step], fo
     view, kind = intent.view, intent.frontend_kind
     is_local = not subtract(branch.packets.destination, view.rules.local)
     translating = next((step for step in foreign if step.effect == rules.DNAT), None)
-    if translating and intent.endpoints is not None and not endpoint_of(branch.packets, intent.endpoints):
+    if translating and intent.endpoints is not None and not endpoint_of(view, branch.packets, intent.endpoints):
         # Local proxies take over cluster IPs, and some load balancers use host ports.
         return Cause(REDIRECTED if is_local or kind in EXTERNAL_KINDS else DIVERTED,
                      "requests are diverted to an address that is not an endpoint", translating, "by",

@@ -63,7 +63,7 @@ def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
         refused = refusal(intent, source)
         return refused._replace(step=step) if refused else drop._replace(code=NOT_DELIVERED, fix=_CHECK_PROXY)
     is_local = exchange.request.is_local
-    if endpoint_of(branch.packets, intent.endpoints or ()):
+    if endpoint_of(view, branch.packets, intent.endpoints or ()):
         return None
     if branch.original:
         return Cause(NOT_DELIVERED, f"requests go to {_target(exchange, intent)}, which is not an endpoint of the "

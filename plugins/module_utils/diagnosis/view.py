@@ -33,7 +33,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     subtract,
     union,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import RECEIVED
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import RECEIVED, UNICAST
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
     LOOPBACK,
     address_number,
@@ -206,3 +206,8 @@ class NodeView(ABC):
                                            if not contains(self.pod_networks, one))])
         return [one for one in (self.rules.routing.routes if self.rules.routing else ()) if one.type not in RECEIVED
                 and not one.network.endswith("/0") and intersect(network_ranges(one.network), pods)]
+
+    @cached_property
+    def pod_gateways(self) -> Ranges:
+        """The gateways of the routes to pods."""
+        return self.addresses({route.gateway for route in self.pod_routes if route.gateway and route.type == UNICAST})

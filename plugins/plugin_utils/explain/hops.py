@@ -115,7 +115,7 @@ def _client_kind(question: Question, request: Request, from_node: bool) -> str:
 def _hop(question: Question, view: NodeView, request: Request, client_kind: str, sent: Packets,
          exchange: Exchange) -> Hop:
     branch, endpoints = exchange.request.branch, list(question.endpoints.values())
-    endpoint = endpoint_of(branch.packets, endpoints)
+    endpoint = endpoint_of(view, branch.packets, endpoints)
     # If the request is stopped before an endpoint is selected, any endpoint stands for it.
     typical = endpoint or next(iter(endpoints), None)
     intent = Intent(view, question.frontend.service, endpoints if question.knows_endpoints else None, client_kind,

@@ -66,7 +66,7 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
 def _causes(view: NodeView, routing: Routing, pods: Sequence[tuple[str, int]]) -> Iterator[Cause | None]:
     """Yield what is unusual about the route to each pod, which is given by its node and its address."""
     routes = [routing.route_to(single(address)) for _node, address in pods]
-    gateways = view.addresses({route.gateway for route in view.pod_routes if route.gateway and route.type == UNICAST})
+    gateways = view.pod_gateways
     has_specific_routes = bool(gateways) or any(
         node != view.node_name and route.type == UNICAST and not route.network.endswith("/0")
         for (node, _address), route in zip(pods, routes))
