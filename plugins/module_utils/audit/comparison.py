@@ -83,12 +83,15 @@ class Comparison(NamedTuple):
     objects: Sequence[Any] | None
     #: The user has not asked for this module. It is compared because the cluster has Calico.
     by_default: bool = False
+    #: See ``RunContext.with_traffic``.
+    with_traffic: bool = True
 
     def compare(self, node: NodeState, changing: Mapping[str, States] | None = None) -> Compared:
         """Compare the node. ``changing``: the states of the services that ``objects`` lacks. An error is a result."""
         context, services = None, None
         try:
             context = self._context(node)
+            context.with_traffic = self.with_traffic
             result, services = self._compare(context, changing or {})
         except MissingKindError as error:
             result = RunResult(not_compared=error.lack)

@@ -49,6 +49,8 @@ class RunContext:
         self.options, self.tables, self.applied_backends = options, tables, applied_backends
         self.node = node or _node_state(options)
         self.timer = PhaseTimer()
+        #: Whether check mode computes the effects of a plan on traffic, which takes longer than the plan itself.
+        self.with_traffic = True
         #: All warnings of the run, also after it has failed. Those of detection and dataplane are added at its end.
         self.warnings: list[Message] = []
         self._rules: list[CurrentRules] | None = None

@@ -65,6 +65,8 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
                 return result
             differences = plan.differences() if plan else Differences(
                 cause=STALE_FLOWS.message(f"{flow_count} connection-tracking flows lead to removed endpoints"))
+        if not context.with_traffic:
+            return result._replace(differences=differences)
         with timer.phase("traffic"):
             traffic = traffic_of(plan.rules_changes(), plan.service_of)
         if not traffic["complete"]:
