@@ -30,7 +30,7 @@
       run_once: true
 
     - name: Merge the results
-      metal.nodenet.plan_report:
+      nodenet_summarise:
         merge: "{{ query('ansible.builtin.vars', *fleet_slices) + fleet_files }}"
         hosts: "{{ ansible_play_hosts_all }}"
         ignore: "{{ nodenet_ignore | default(omit) }}"

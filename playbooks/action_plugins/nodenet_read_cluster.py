@@ -9,9 +9,7 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
-from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import ignored_pattern
 from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import run_action
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables, snapshot_options
@@ -30,9 +28,6 @@ class ActionModule(ActionBase):
         has_report = "fleet_dest" in variables.raw
         if has_report:
             self._begin_report(variables)
-            problem = ignored_pattern(variables, self._task)
-            if problem:
-                Display().warning(problem)
         options = snapshot_options(variables)
         if options is None:
             return {"changed": False}

@@ -8,7 +8,9 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import ignored_pattern
 from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import run_action
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
@@ -24,6 +26,9 @@ class ActionModule(ActionBase):
         """Return the report."""
         super().run(tmp, task_vars)
         variables = Variables.of_task(self, task_vars)
+        problem = ignored_pattern(variables, self._task)
+        if problem:
+            Display().warning(problem)
         report = run_action(self, "plan_report", self._task.args, variables.raw)
         if "plan_json" in report:
             show(printable(f"Review {report['html']}, then pass {report['plan_json']} to apply.yml as nodenet_plan"))

@@ -37,13 +37,16 @@ PLAYBOOKS = ("prepare", "plan", "apply", "verify", "explain", "collect", "merge_
 #: Plugin type, directory of the code, directory of the pages.
 KINDS = (("module", "modules", "modules"), ("connection", "connection", "plugins"), ("filter", "filter", "plugins"),
          ("inventory", "inventory", "plugins"))
-#: The sections of docs/README.md, and the modules in each. Other modules and all filters are used by the playbooks.
-WRITING, INSPECTING, ROLES, PLUGINS, INTERNAL = SECTIONS = (
-    "Modules that write rules", "Modules that inspect", "Roles and playbooks", "Inventory and connection",
-    "Used by the playbooks and roles")
-MODULES = {WRITING: ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block", "calico_host_ips",
-                     "ipvs_cleanup"),
-           INSPECTING: ("node_audit", "packet_trace", "nftables_readiness", "connection_probe", "cluster_snapshot")}
+#: The sections of docs/README.md, and the modules and filters in each. All others are internal steps.
+WRITING, INSPECTING, CHANGING, ROLES, PLUGINS, FILTERS, INTERNAL = SECTIONS = (
+    "Modules that write rules", "Modules that inspect", "Modules for your own change windows", "Roles and playbooks",
+    "Inventory and connection", "Filters", "Internal steps")
+PUBLIC = {WRITING: ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block", "calico_host_ips",
+                    "ipvs_cleanup"),
+          INSPECTING: ("node_audit", "packet_trace", "nftables_readiness", "connection_probe", "cluster_snapshot"),
+          CHANGING: ("plan_report", "commit_guard", "node_agent"),
+          FILTERS: ("compact_hosts", "differing_hosts", "node_hosts", "read_plan")}
+INTERNAL_NOTE = "The collection's playbooks and roles run these steps. You do not need them in your own."
 _return = re.compile(r'(?<=^RETURN = r""").*?(?=""")', re.DOTALL | re.MULTILINE)
 _markup = re.compile(r"\b(RV|O|V|C|I|B|E|M|P)\(((?:[^()]|\([^()]*\))*)\)")
 
@@ -123,6 +126,8 @@ def _page(kind: str, name: str, found: dict[str, Any], source: Path) -> str:
     doc = found["doc"]
     parts = [MARK.format(source=source), f"# {NAMESPACE}{name} ({kind})", _sentence(doc["short_description"]),
              *map(_text, _lines(doc.get("description")))]
+    if kind in ("module", "filter") and _section_of(name) == INTERNAL:
+        parts.insert(3, "This is an [internal step](../README.md#internal-steps) of the playbooks and roles.")
     if "requirements" in doc:
         parts += ["## Requirements", _list(doc["requirements"])]
     parts += ["## Options" if kind != "filter" else "## Input and options", *_options(doc.get("options") or {})]
@@ -233,7 +238,7 @@ def _with_list(index: str, pages: dict[Path, str]) -> str:
     if not begin or not end:
         raise SystemExit(f"docs/README.md: the lines {BEGIN} and {END} are missing")
     rows: dict[str, list[str]] = {section: [] for section in SECTIONS}
-    listed = [name for names in MODULES.values() for name in names]
+    listed = [name for names in PUBLIC.values() for name in names]
     for path in sorted(pages, key=lambda page: listed.index(page.stem) if page.stem in listed else len(listed)):
         _mark, title, short, *_more = pages[path].strip().split("\n\n")
         link = f"[{title[2:].removeprefix(NAMESPACE)}]({path.relative_to(TOP / 'docs').as_posix()})"
@@ -242,8 +247,9 @@ def _with_list(index: str, pages: dict[Path, str]) -> str:
         spec = yaml.safe_load(role.read_text(encoding="utf-8"))["argument_specs"]["main"]
         name, short = role.parents[1].name, _sentence(spec["short_description"])
         rows[ROLES].append(f"| [{name} (role)](../roles/{name}/README.md) | {short} |")
-    tables = "\n\n".join("\n".join([f"## {section}", "", "| name | purpose |", "|---|---|", *rows[section]])
-                         for section in SECTIONS)
+    notes = {INTERNAL: f"{INTERNAL_NOTE}\n\n"}
+    tables = "\n\n".join(f"## {section}\n\n{notes.get(section, '')}| name | purpose |\n|---|---|\n" + "\n".join(lines)
+                         for section, lines in rows.items())
     return f"{head}{BEGIN}\n\n{tables}\n\n{END}{tail}"
 
 
@@ -253,7 +259,11 @@ def _section(page: Path, title: str) -> str:
         return ROLES
     if title.endswith(("(inventory)", "(connection)")):
         return PLUGINS
-    return next((section for section, names in MODULES.items() if page.stem in names), INTERNAL)
+    return _section_of(page.stem)
+
+
+def _section_of(module_or_filter: str) -> str:
+    return next((section for section, names in PUBLIC.items() if module_or_filter in names), INTERNAL)
 
 
 def _lines(text: str | list[str] | None) -> list[str]:
