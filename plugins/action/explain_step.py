@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot, explain_step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import has_members
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import ignored_pattern
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import no_garbage_collection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import answer_of, format_answer
@@ -74,6 +75,9 @@ class ActionModule(ActionBase):
         return {"changed": False, **result}
 
     def _start(self, options: dict[str, Any]) -> Progress:
+        problem = ignored_pattern(Variables.of_task(self, self._variables), self._task)
+        if problem:
+            Display().warning(problem)
         names = parse_names(options["source"] or "", options["service"])
         saves, connect = options["saves"], options["connect"]
         if options["max_nodes"] < 1:
