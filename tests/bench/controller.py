@@ -1,9 +1,12 @@
 """Measure the CPU time of the controller for verify over SSH: ``python tests/bench/controller.py`` (as root).
 
 Arguments: ``[SERVICES [FEW MANY]]``. The lab has a real API server, and three nodes with kube-proxy: iptables with both
-backends, and nftables. Each playbook runs with FEW and with MANY hosts, which share these nodes but each have their own
-SSH connection. The difference gives the cost of one more host. The rest is the fixed cost of a run: starting Ansible,
-reading the cluster and writing the reports. Ansible has its default settings, so it does not use pipelining.
+backends, and nftables. Each playbook runs with FEW and with MANY hosts, which share these nodes. The difference
+gives the cost of one more host. The rest is the fixed cost of a run: starting Ansible, reading the cluster, building
+the module and writing the reports.
+
+Ansible uses pipelining, and the hosts of a node share its SSH connection. A handshake or a file transfer for each host
+would add the same time to ping and to verify, and so lower their ratio.
 """
 
 from __future__ import annotations
@@ -98,7 +101,7 @@ def _measure(lab: Lab, playbook: str, hosts: int) -> Cost:
     lab.ctl.write("hosts.json", json.dumps({"all": {
         "hosts": {f"host{number}": {"ansible_host": node_address(NUMBERS[number % len(NUMBERS)])}
                   for number in range(hosts)},
-        "vars": {"ansible_user": readme.USER, "ansible_control_path": "/run/ssh-{{ inventory_hostname }}",
+        "vars": {"ansible_user": readme.USER, "ansible_pipelining": True,
                  "ansible_python_interpreter": "/usr/bin/python3",
                  "nodenet_cluster_api": {"kubeconfig": "~/.kube/config"}}}}))
     for node in lab.nodes.values():

@@ -54,6 +54,14 @@ def test_the_change_explains_the_differences_and_another_one_does_not(tmp_path, 
     assert not late_changes_explain(response, changes) or not recording.audit(changes)["differs"]
 
 
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+def test_a_service_may_be_deleted_after_the_read(tmp_path, mode):
+    recording = Recording(tmp_path, *next(row for row in RECORDINGS if row[::2] == ("s09-affinity", mode)))
+    response, deleted = recording.audit(), [item for item in recording.after if item["kind"] == "Node"]
+    assert late_changes_explain(response, changes_between(recording.before, recording.after, deleted))
+    assert not late_changes_explain(response, changes_between(recording.before, deleted))
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 def test_a_change_excuses_no_damage(tmp_path, mode):

@@ -89,6 +89,7 @@ def test_a_healthy_node_is_asked_once_and_returns_only_the_late_services(site):
     assert site.audit(lambda _run: site.change([*objects("10.244.1.7", services=2), dual])) == {}
     [response] = site.responses
     assert response["differs"] and not response["state"] and "web1" not in str(response["unmatched"])
+    assert "traffic" not in response["modules"]["kube_nat_chains"]
     result = site.outcome.modules["kube_nat_chains"]
     assert not result["changed"] and not result["diff"] and "differences" not in result
 
@@ -131,6 +132,17 @@ def test_a_read_between_two_updates_does_not_count(site):
         site.program(objects(f"10.244.1.{run + 10}", services=2 if run < 2 else 3))
 
     assert site.audit(meanwhile) == {}
+
+
+def test_an_alarm_counts_unless_its_service_has_changed_meanwhile():
+    def is_settled(after):
+        return busy._is_settled({"alarms": ["default/web1"], "differs": False}, changes_between(before, after), 0, 0)
+
+    before = objects("10.244.1.5")
+    assert is_settled(objects("10.244.1.6"))
+    assert not is_settled(cluster(["10.244.1.6"], services=3)["items"])
+    assert not is_settled([item for item in before if item["metadata"]["name"] != "web1-a"])
+    assert not is_settled(before[1:])
 
 
 @pytest.mark.slow

@@ -62,9 +62,12 @@ class ModuleAudit(NamedTuple):
     def without_differences(self) -> ModuleAudit:
         """Return the audit as it is if later changes explain :attr:`unmatched`."""
         result = self.result
-        summary = PlanSummary(notes=result.summary.notes if result.summary else ())
-        return ModuleAudit(self.module, RunResult(summary, timings=result.timings, detected=result.detected,
-                                                  warnings=result.warnings), self.diagnosis)
+        notes = result.summary.notes if result.summary else ()
+        if result.traffic and not result.traffic["complete"]:
+            # The last note says so.
+            notes = notes[:-1]
+        return ModuleAudit(self.module, RunResult(PlanSummary(notes=notes), timings=result.timings,
+                                                  detected=result.detected, warnings=result.warnings), self.diagnosis)
 
     def to_json(self) -> dict[str, Any]:
         """Return an entry of the result ``modules``."""
@@ -76,7 +79,8 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
     """Compare the last read with all states that the cluster had since its start, and diagnose it.
 
     An earlier read, which has differed too, tells which differences last. ``expects_changes``: the caller will learn
-    of further changes, and needs :attr:`ModuleAudit.unmatched`. An error is a result, too.
+    of further changes, and needs :attr:`ModuleAudit.unmatched`. If the cluster has already changed, differences are
+    preliminary then, and their effects on traffic are left out. An error is a result, too.
     """
     audits = [_audit_module(comparison, reads, changes if comparison.params.cluster_sha256 == changes.sha256 else None,
                             expects_changes) for comparison in comparisons]
@@ -112,6 +116,7 @@ def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Change
     window = None
     if changes and changes.entries:
         window = Window(snapshot, changes.entries, start)
+        comparison = comparison._replace(with_traffic=not expects_changes)
         result, services = _compare(comparison, node, window)
         if len(reads) > 1 and not changes.problem:
             result = _without_unknown(comparison, result, reads, changes, window.incomplete)
@@ -143,7 +148,7 @@ def _compare(comparison: Comparison, node: NodeState, window: Window) -> Compare
 def _without_unknown(comparison: Comparison, result: RunResult, reads: Sequence[Read], changes: Changes,
                      incomplete: set[str]) -> RunResult:
     """Return the result of the second read without the differences that states between two lists can explain."""
-    is_proxy = comparison.module.has_services
+    is_proxy, comparison = comparison.module.has_services, comparison._replace(with_traffic=False)
     if not result.differences or result.differences.cause or not (incomplete if is_proxy else "" in incomplete):
         return result
     if len({(comparison.compare(read.node).result.summary or PlanSummary()).sha256 for read in reads}) == 1:

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import fields
 from functools import partial
+from itertools import islice
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry, service_of, services_in
@@ -50,32 +51,32 @@ class Unmatched(NamedTuple):
         new = {service_of(change.value) for change in changes[known:] if change.kind == "Service" and change.value}
         version = PROXY_VERSIONS[self.version]
         options = ProxyOptions(version, **self.options)
-        services = [[read_cluster(state, version) for state in states]
-                    for name, states in window.changing.items() if name in new or name in self.services]
-        for family, texts in self.texts.items():
-            render = partial(desired_texts, self.mode, self.scheduler, options, family)
-            if not (_is_mix if self.mode == IPVS else _is_choice)(
-                    set(texts), (list(map(render, states)) for states in services)):
-                return False
-        return True
+        services = [states for name, states in window.changing.items() if name in new or name in self.services]
+
+        def render(family: str, state: Sequence[Any]) -> set[str]:
+            return desired_texts(self.mode, self.scheduler, options, family, read_cluster(state, version))
+
+        is_right = _is_mix if self.mode == IPVS else _is_choice
+        return all(is_right(set(texts), [map(partial(render, family), states) for states in services])
+                   for family, texts in self.texts.items())
 
 
-def _is_choice(current: set[str], services: Iterable[Sequence[set[str]]]) -> bool:
-    """Return whether the texts are those of one state of each service."""
-    explained: set[str] = set()
-    for states in services:
-        complete = [texts for texts in states if texts <= current]
-        if not complete:
-            return False
-        explained |= max(complete, key=len)
-    return explained == current
+def _is_choice(current: set[str], services: Sequence[Iterable[set[str]]]) -> bool:
+    """Return whether the texts are those of one state of each service. Most need only their newest state rendered."""
+    complete = [filter(current.issuperset, states) for states in services]
+    newest = [texts for states in complete for texts in islice(states, 1)]
+    if len(newest) < len(services):
+        return False
+    # A service may have lost ports after the read. Then the node also has all texts of an older state.
+    return current == set().union(*newest) or current == set().union(
+        *(max([texts, *older], key=len) for texts, older in zip(newest, complete)))
 
 
-def _is_mix(current: set[str], services: Iterable[Sequence[set[str]]]) -> bool:
+def _is_mix(current: set[str], services: Sequence[Iterable[set[str]]]) -> bool:
     """Return whether the texts are any mix of the states, which kube-proxy passes through in IPVS mode."""
     required: set[str] = set()
     allowed: set[str] = set()
-    for states in services:
+    for states in map(list, services):
         required |= set.intersection(*states)
         allowed.update(*states)
     return required <= current <= allowed

@@ -68,7 +68,7 @@ def audit_with_changes(request: AuditRequest, ask: Ask, recent: RecentChanges, t
         if not (recent.older or log.changes or problem):
             if is_covered:
                 return outcome
-        elif not collects and _is_settled(response, log.changes, known, start):
+        elif not collects and not (problem and response["alarms"]) and _is_settled(response, log.changes, known, start):
             return matched
         elif not request.keep_state:
             request = request._replace(keep_state=True)
