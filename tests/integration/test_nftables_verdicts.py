@@ -189,7 +189,8 @@ def test_an_audit_without_service_cidrs_names_the_rule(tmp_path, table, cidrs, e
     if cidrs:
         objects.append(_service_cidr(*cidrs))
     result = audit_saved(objects, tmp_path / "node1", families=["ipv4"])
-    assert alarms(result).keys() == expected, alarms(result)
+    assert not alarms(result)
+    assert {finding["code"] for finding in result["findings"]} & {"service-cidrs-unknown"} == expected
 
 
 def test_a_running_proxy_may_lack_the_rule(one: Recorded, tmp_path: Path) -> None:

@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import service_cidrs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 
 SERVICE_CIDRS_UNKNOWN = Code(
-    "service-cidrs-unknown", UNKNOWN,
+    "service-cidrs-unknown", NOTE,
     "the node drops traffic to unused cluster IPs, and the input has no ServiceCIDR to tell in which networks it "
     "should. All other rules were compared",
     "Add servicecidrs to the export of the cluster, or allow the verb list for them")
