@@ -103,7 +103,7 @@ def compare_ipvs(params: ProxyParams, cluster: Cluster, context: RunContext,
 
 
 def desired_lines(options: ProxyOptions, family: str, scheduler: str, warnings: list[Message],
-                   cluster: Cluster) -> dict[str, str]:
+                  cluster: Cluster) -> dict[str, str]:
     """Return the service port of each line."""
     services, lines = service_ports(cluster, options, family), {}
     warnings += services.warnings
