@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import node_name_warnings
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import read_cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
@@ -35,5 +36,5 @@ def test_a_node_name_that_is_probably_wrong_is_reported(
         *({"kind": "Node", "metadata": {"name": node}} for node in nodes),
         endpoint_slice(*(endpoint(f"10.0.0.{last}", node=node) for last, node in enumerate(endpoint_nodes, 1))),
     ], PROXY_VERSIONS[NEWEST])
-    warnings = list(node_name_warnings(cluster.nodes, cluster.endpoint_nodes, name))
+    warnings = list(map(text_of, node_name_warnings(cluster.nodes, cluster.endpoint_nodes, name)))
     assert warnings == [text.format(name, others) for text, others in expected]
