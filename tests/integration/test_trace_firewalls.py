@@ -28,7 +28,8 @@ def not_understood(family):
                                 in_interface=interface_names("eth0"), out_interface=interface_names("cni0")))
         for text in itertools.chain(*table.chains.values()):
             for verdict in (one for rule in table.compiled(text) for one in rule.run(branch)):
-                if verdict.name == UNKNOWN or not all(map(UNKNOWABLE.search, dict(verdict.branch.assumptions))):
+                if verdict.name == UNKNOWN or not all(UNKNOWABLE.search(condition.text)
+                                                      for condition, _value in verdict.branch.assumptions):
                     yield text
 
 

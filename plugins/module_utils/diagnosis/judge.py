@@ -40,7 +40,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.conne
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import rules
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Step
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect, subtract
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question
 
 DIVERTED = Code(
     "diverted", BROKEN, "a nat rule of another program translates a cluster IP or node port, or ends the chain first",
@@ -89,7 +88,7 @@ def conditional(cause: Cause, branch: Branch, view: NodeView) -> Cause:
     """Return what to report if a cause holds only under the assumptions of its branch, and other ways work."""
     step = next((step for step in branch.all_steps() if step.effect == rules.DNAT), None)
     if step and cause.code in (DIVERTED, NOT_DELIVERED) and any(
-            isinstance(condition, Question) for condition, _value in branch.assumptions):
+            condition.subject for condition, _value in branch.assumptions):
         is_own = view.is_own(step.table, step.chain)
         if step.table in view.old_tables or (is_own and view.old_tables):
             rules_of = "the node has service rules of several modes or backends. Some of them" if is_own else (
@@ -102,8 +101,7 @@ def conditional(cause: Cause, branch: Branch, view: NodeView) -> Cause:
                          outcome=cause.outcome)
     if cause.code.severity != BROKEN:
         return cause
-    conditions = [condition.subject if isinstance(condition, Question) else f"`{condition}`"
-                  for condition, _value in branch.assumptions]
+    conditions = [condition.subject or f"`{condition.text}`" for condition, _value in branch.assumptions]
     return cause._replace(code=UNCERTAIN,
                           text=f"depending on {' and '.join(conditions[:2]) or 'port and interface'}, {cause.text}")
 

@@ -152,7 +152,7 @@ def _leaving(hop: Hop) -> Request:
 
 def _visit(hop: Hop, has_open_fields: bool) -> Visit:
     branch, packets = hop.exchange.request.branch, hop.exchange.request.branch.packets
-    assumptions: list[tuple[str, bool | None]] = [(str(text), matches) for text, matches in branch.assumptions]
+    assumptions: list[tuple[str, bool | None]] = [(condition.text, value) for condition, value in branch.assumptions]
     if has_open_fields:
         assumptions.append((_OPEN_FIELDS, None))
     return Visit(

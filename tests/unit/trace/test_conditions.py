@@ -9,6 +9,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import Addresses, RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import interface_names, single
 from support.kernel_trace import Packet
@@ -214,7 +215,7 @@ def test_sets_of_packets_are_split() -> None:
     assert [(one.packets.destination, one.assumptions) for one in dropped] == [(single(0x0AF40105), ())]
     any_port = everywhere._replace(destination_port=(0, 1 << 16))
     assert [one.branch.assumptions for one in trace(rules, any_port) if one.verdict == "DROP"] == [
-        (("--match-set services dst,dst", True),)]
+        ((Assumption("--match-set services dst,dst"), True),)]
 
 
 def test_the_address_type_on_an_unknown_interface_is_assumed() -> None:

@@ -11,6 +11,7 @@ from functools import partial
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.diagrams import ANSWERS, Diagrams, Node
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
     DESTINATION,
@@ -55,7 +56,7 @@ class PacketClass(NamedTuple):
 
     packets: Packets
     #: See ``Branch.assumptions``.
-    assumptions: frozenset[tuple[str, bool]] = frozenset()
+    assumptions: frozenset[tuple[Assumption, bool]] = frozenset()
 
     def restrict(self, position: int, values: Ranges) -> PacketClass:
         """Return the class with other values of one field."""

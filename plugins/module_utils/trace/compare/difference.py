@@ -122,7 +122,7 @@ def _compare(before: RuleSet, after: RuleSet, destination: Destination, from_nod
         most = max((end.branch.assumptions for end in (*old, *new)), key=len, default=())
         if len(most) > _MOST_ASSUMPTIONS:
             raise NetfilterError(f"packets meet more than {_MOST_ASSUMPTIONS} conditions that cannot be evaluated, "
-                                 f"such as {min(most)[0]}")
+                                 f"such as {min(most)[0].text}")
         for who, old_shares, new_shares in changed_classes(summaries.diagrams, packets, old, new):
             is_translated = any(outcome.address for outcome in (*old_shares, *new_shares))
             for part in _by_service_port(who) if is_translated else [who]:

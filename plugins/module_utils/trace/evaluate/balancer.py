@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs impor
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.actions import translate_destination
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import check_branches
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
     DESTINATION,
@@ -33,7 +34,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules im
     UNKNOWN,
     Verdict,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question, in_field, split_all
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import in_field, split_all
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
     address_number,
     network_ranges,
@@ -110,7 +111,7 @@ class Balancer:
             if server.scheduler in ("rr", "wrr") or len(weights) == 1:
                 one = branch._replace(share=branch.share * weight / total)
             else:
-                choice = Question(f"the scheduler {server.scheduler}", f"it selects {target}")
+                choice = Assumption(f"it selects {target}", f"the scheduler {server.scheduler}")
                 one = branch._replace(assumptions=(*branch.assumptions, (choice, True)))
             # With direct routing, tunnels, or without connection tracking, replies take ways that are not evaluated.
             if not text.startswith("-m") or not branch.is_tracked or branch.original:

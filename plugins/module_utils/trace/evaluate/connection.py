@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.later
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, NodePath
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import TCP
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
     IN_INTERFACE,
     NEW,
@@ -38,7 +39,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import NO_ROUTE, UNICAST
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, UNKNOWN
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question, assume
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import assume
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK
 
 _WITH_REPLIES = (TCP, single(17), single(132))
@@ -118,7 +119,7 @@ def _with_chosen_source(rules: RuleSet, branch: Branch) -> list[Branch]:
     kept = route if route != usual and is_found == (rules.family == IPV6) else None
     if source == packets.source and kept is None:
         return [branch]
-    bound, unbound = assume(Question("the process", "it binds its socket to the source address"))(branch)
+    bound, unbound = assume(Assumption("it binds its socket to the source address", "the process"))(branch)
     return list(filter(None, [bound, unbound and unbound.restrict(SOURCE, source)._replace(route=kept)]))
 
 
@@ -152,9 +153,8 @@ def _combine(request: End, ways: Sequence[tuple[End, ...]]) -> list[Exchange]:
     failing = by_verdict.get(UNKNOWN) or next(one for one in ways if one[-1].verdict != ACCEPT)
     if ACCEPT not in by_verdict:
         return [Exchange(request, failing)]
-    text = Question("later packets",
-                    f"a later packet ends at {place_of(Exchange(request, failing).deciding_step)}")
-    return [Exchange(End(ACCEPT, branch._replace(assumptions=(*branch.assumptions, (text, one is failing)))), one)
+    lost = Assumption(f"a later packet ends at {place_of(Exchange(request, failing).deciding_step)}", "later packets")
+    return [Exchange(End(ACCEPT, branch._replace(assumptions=(*branch.assumptions, (lost, one is failing)))), one)
             for one in (by_verdict[ACCEPT], failing)]
 
 

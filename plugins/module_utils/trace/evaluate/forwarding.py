@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
     DESTINATION,
@@ -35,7 +36,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing 
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP, Verdict
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import (
-    Question,
     assume,
     in_field,
     split_all,
@@ -45,7 +45,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 #: The effects of steps in which the kernel itself drops packets.
 FORWARDING, UNROUTABLE, REVERSE_PATH, MARTIAN = "forwarding-off", "no-route", "rp-filter", "martian"
 BRIDGE, LOST_REPLY = "bridge-netfilter-off", "reply-not-translated"
-_BRIDGES_ANYWAY = Question("the version of the kernel", "it bridges translated packets although forwarding is off")
+_BRIDGES_ANYWAY = Assumption("it bridges translated packets although forwarding is off", "the version of the kernel")
 
 
 def dropped(branch: Branch, effect: str, reason: str) -> Verdict:
@@ -164,8 +164,8 @@ def on_ports(routing: Routing, branch: Branch, run: Callable[[Branch], list[Verd
         for side, word in sides.items():
             if one.packets[side] != entering.packets[side]:
                 names = [name for name in routing.links if intersect(interface_names(name), one.packets[side])]
-                text = Question("the port of the bridge", f"packets {word} {' or '.join(names) or 'another port'}")
-                one = one._replace(assumptions=(*one.assumptions, (text, True)))
+                port = Assumption(f"packets {word} {' or '.join(names) or 'another port'}", "the port of the bridge")
+                one = one._replace(assumptions=(*one.assumptions, (port, True)))
             one = one.restrict(side, branch.packets[side])
         yield Verdict(verdict.name, one)
 

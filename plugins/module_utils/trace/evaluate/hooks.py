@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.track
     repeat_translation,
     track,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import merged, state_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
     IN_INTERFACE,
@@ -36,7 +37,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules im
     BaseChain,
     Verdict,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question
 
 #: Something that the kernel calls, with its name.
 _Stage = tuple[str, Callable[[Branch], list[Verdict]]]
@@ -126,14 +126,14 @@ def _in_any_order(stages: Sequence[_Stage], branch: Branch) -> list[Verdict]:
         if [(one.name, state_of(one.branch)) for one in found] == [(ACCEPT, state_of(branch))]:
             break
     verdicts: list[Verdict] = []
-    answers: list[tuple[str, bool]] = []
+    answers: list[tuple[Assumption, bool]] = []
     for index, (name, found) in enumerate(results.values(), 1):
-        text = Question(f"the order of {' and '.join(one[0] for one in stages)}", f"{name} comes first")
-        own = [*answers, (text, True)] if index < len(results) else answers
+        order = Assumption(f"{name} comes first", f"the order of {' and '.join(one[0] for one in stages)}")
+        own = [*answers, (order, True)] if index < len(results) else answers
         if not any((condition, not value) in branch.assumptions for condition, value in own):
             verdicts += [Verdict(one.name, one.branch._replace(
                 assumptions=tuple(dict.fromkeys([*one.branch.assumptions, *own])))) for one in found]
-        answers = [*answers, (text, False)]
+        answers = [*answers, (order, False)]
     return verdicts
 
 

@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwa
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, NodePath
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import TCP
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import state_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
     DESTINATION,
@@ -38,7 +39,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     only_interface,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question, assume
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import assume
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import CLIENT_PORTS
 
 
@@ -125,7 +126,7 @@ class LaterPackets:
         used, usual = only_interface(packets.out_interface), only_interface(expected.out_interface)
         if not (self._rules.routing and used and usual) or used == usual:
             return [end]
-        arriving, lost = assume(Question("the network", f"packets reach their receiver through {used}"))(end.branch)
+        arriving, lost = assume(Assumption(f"packets reach their receiver through {used}", "the network"))(end.branch)
         return list(filter(None, [arriving and End(ACCEPT, arriving), lost and _lost(
             lost, UNROUTABLE, f"their route uses {used}, but their receiver is behind {usual}")]))
 

@@ -34,7 +34,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules im
     RuleTable,
     Verdict,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Lookup
 
 #: The packets for each verdict and new mark. None for a chain that must be evaluated rule by rule.
 _Summary = Optional[Mapping[tuple[str, int], Node]]
@@ -149,7 +148,7 @@ class Summaries:
         """Return the packets of a branch, in any state."""
         packets = self.diagrams.box(enumerate(branch.packets._replace(state=ANY)))
         for condition, answer in branch.assumptions:
-            if isinstance(condition, Lookup):
+            if condition.sets is not None:
                 members = self.diagrams.fold(max, [self.diagrams.box(member.items()) for member in condition.sets])
                 selected = members if answer else self.diagrams.convert(lambda value: 1 - value, members)
             else:

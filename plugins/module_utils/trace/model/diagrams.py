@@ -29,7 +29,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     union,
 )
 
-#: The position of a field in ``Packets``, or the text of a condition that cannot be evaluated.
+#: The position of a field in ``Packets``, or an ``Assumption``.
 Variable = Hashable
 #: The values of such a condition.
 ANSWERS = {False: single(0), True: (1, ANY[1])}

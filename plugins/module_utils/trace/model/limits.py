@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
 
 #: How many branches packets can have at one rule, and how often a trace can compare a branch with a rule.
@@ -53,7 +54,7 @@ def merged(branches: list[Branch]) -> list[Branch]:
     if len(branches) < _MERGED_FROM:
         return branches
     check_branches(len(branches))
-    groups: dict[object, dict[tuple[tuple[str, bool], ...], Branch]] = {}
+    groups: dict[object, dict[tuple[tuple[Assumption, bool], ...], Branch]] = {}
     for one in branches:
         group = groups.setdefault(state_of(one), {})
         known = group.get(one.assumptions)

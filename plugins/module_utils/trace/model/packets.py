@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     ANY,
     Ranges,
@@ -98,7 +99,7 @@ class Branch(NamedTuple):
     #: Each entry of the sender in a list of ``-m recent``.
     recent: tuple[str, ...] = ()
     #: Conditions that cannot be evaluated, and whether they are assumed to be true.
-    assumptions: tuple[tuple[str, bool], ...] = ()
+    assumptions: tuple[tuple[Assumption, bool], ...] = ()
     #: True if it is unknown what happened to the packets before. Conditions on that then both match and do not match.
     any_history: bool = False
     #: The last step and all earlier ones, as nested pairs. None if steps are not recorded.

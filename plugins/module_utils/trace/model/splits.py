@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
     DESTINATION,
     DESTINATION_PORT,
@@ -19,24 +20,6 @@ Parts = tuple["Branch | None", "Branch | None"]
 Split = Callable[[Branch], Parts]
 
 
-class Question(str):
-    """An assumption that is a statement about a subject, and not the condition of a rule."""
-
-    subject: str
-
-    def __new__(cls, subject: str, statement: str) -> Question:
-        """Return the statement."""
-        question = super().__new__(cls, statement)
-        question.subject = subject
-        return question
-
-
-class Lookup(str):
-    """An assumption that packets are in any of some sets, which ``Packets`` cannot express."""
-
-    sets: Sequence[Mapping[int, Ranges]] = ()
-
-
 def always(branch: Branch) -> Parts:
     """Match all packets."""
     return branch, None
@@ -47,15 +30,16 @@ def never(branch: Branch) -> Parts:
     return None, branch
 
 
-def assume(text: str) -> Split:
-    """Return a split for a condition that cannot be evaluated."""
+def assume(condition: str | Assumption) -> Split:
+    """Return a split for a condition that cannot be evaluated. A text is the condition of a rule."""
+    assumption = Assumption(condition) if isinstance(condition, str) else condition
 
     def split(branch: Branch) -> Parts:
         known = dict(branch.assumptions)
-        if text in known:
-            return (branch, None) if known[text] else (None, branch)
-        return (branch._replace(assumptions=(*branch.assumptions, (text, True))),
-                branch._replace(assumptions=(*branch.assumptions, (text, False))))
+        if assumption in known:
+            return (branch, None) if known[assumption] else (None, branch)
+        return (branch._replace(assumptions=(*branch.assumptions, (assumption, True))),
+                branch._replace(assumptions=(*branch.assumptions, (assumption, False))))
 
     return split
 
@@ -74,9 +58,7 @@ def in_field(position: int, values: Ranges) -> Split:
 
 def in_any(text: str, sets: Sequence[Mapping[int, Ranges]]) -> Split:
     """Match packets that are in any of the sets. If that gives more than two branches, ``text`` is assumed."""
-    lookup = Lookup(text)
-    lookup.sets = sets
-    assumed = assume(lookup)
+    assumed = assume(Assumption(text, sets=sets))
     return lambda branch: branch.split_any(sets) or assumed(branch)
 
 

@@ -37,7 +37,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     union,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, UNKNOWN
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Question
 
 #: Shares are compared for at most this many kinds of packets.
 _MAX_SAMPLES = 200
@@ -112,10 +111,10 @@ def distinctions(host: Host, some: Sequence[Ending], all_of_them: Sequence[Endin
     shared, everywhere = (frozenset.intersection(*(one.who.assumptions for one in group))
                           for group in (some, all_of_them))
     for condition, matches in sorted(shared - everywhere):
-        if isinstance(condition, Question):
-            found[condition.subject] = f"{'if' if matches else 'unless'} {condition}"
+        if condition.subject:
+            found[condition.subject] = f"{'if' if matches else 'unless'} {condition.text}"
         else:
-            found[f"`{condition}`"] = f"if `{condition}` {'matches' if matches else 'does not match'}"
+            found[f"`{condition.text}`"] = f"if `{condition.text}` {'matches' if matches else 'does not match'}"
     return found
 
 
@@ -155,6 +154,7 @@ def end_data(host: Host, exchange: Exchange) -> dict[str, Any]:
             "out_interface": only_interface(packets.out_interface) or "",
             "gateway": branch.route.gateway if branch.route else "",
             "masqueraded": bool((branch.request or branch).new_source), "mark": branch.mark,
-            "assumptions": [{"condition": str(text), "matches": matches} for text, matches in branch.assumptions],
+            "assumptions": [{"condition": condition.text, "matches": matches}
+                            for condition, matches in branch.assumptions],
             "steps": [step._asdict() for step in branch.all_steps()],
             "reply_steps": [step._asdict() for one in exchange.later[:1] for step in one.branch.all_steps()]}
