@@ -7,6 +7,10 @@ the module and writing the reports.
 
 Ansible uses pipelining, and the hosts of a node share its SSH connection. A handshake or a file transfer for each host
 would add the same time to ping and to verify, and so lower their ratio.
+
+While it waits for a node, Ansible's main process polls thousands of times a second. Here that would count the time of
+the nodes, because they all share the processors of one machine. So the benchmark limits it to 20 polls a second, also
+for ping. The last line of the output has what the polling costs without this limit.
 """
 
 from __future__ import annotations
@@ -14,6 +18,7 @@ from __future__ import annotations
 import json
 import sys
 import tempfile
+from collections.abc import Sequence
 from contextlib import ExitStack, nullcontext
 from ipaddress import IPv4Address
 from pathlib import Path
@@ -28,19 +33,32 @@ from support.builders import service
 from support.waiting import wait_until
 
 _CHANGES_PER_SECOND = 2
-_ROW = "{:<14} {:>10} {:>9} {:>6} {:>14} {:>14}"
-_PING = [{"hosts": "all", "gather_facts": False, "become": True, "tasks": [{"ansible.builtin.ping": None}]}]
+_ROW = "{:<14} {:>6} {:>9} {:>6} {:>6} {:>8} {:>6} {:>8} {:>6} {:>5}"
+_COLUMNS = ("playbook", "fixed", "per host", "/ping", "main", "workers", "rest", "elapsed", "node", "runs")
+_PLAY = {"hosts": "all", "gather_facts": False, "become": True}
+_WAIT_SECONDS = 10
+_SLOW_POLLING = ("python", "-c", """
+import sys, time
+sleep = time.sleep
+time.sleep = lambda seconds: sleep(max(seconds, 0.05))
+from ansible.cli.playbook import main
+main(["ansible-playbook", *sys.argv[1:]])
+""")
 #: Runs a command, and waits also for the processes that outlive it: SSH connections and the recorder of changes.
 _TIME = """
-import ctypes, os, resource, subprocess, sys
+import ctypes, os, resource, subprocess, sys, time
 PR_SET_CHILD_SUBREAPER = 36
 assert ctypes.CDLL(None).prctl(PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) == 0
-status = subprocess.call(sys.argv[1:])
+start, process = time.monotonic(), subprocess.Popen(sys.argv[1:])
+os.waitid(os.P_PID, process.pid, os.WEXITED | os.WNOWAIT)
+seconds, fields = time.monotonic() - start, open(f"/proc/{process.pid}/stat").read().rpartition(")")[2].split()
+main, workers = (sum(map(int, fields[at:at + 2])) / os.sysconf("SC_CLK_TCK") for at in (11, 13))
+status = process.wait()
 try:
     while True:
         os.wait()
 except ChildProcessError:
-    print(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]))
+    print(sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2]), main, workers, seconds)
 sys.exit(status)
 """
 
@@ -49,19 +67,26 @@ class Cost(NamedTuple):
     """CPU seconds of the controller and of all nodes, and how often a module was run."""
 
     controller: float
+    #: Parts of ``controller``.
+    main: float
+    workers: float
+    #: Elapsed time.
+    seconds: float
     nodes: float
     module_runs: int
 
 
-def main(services: int = 3000, few: int = 3, many: int = 33) -> None:
+def main(services: int = 3000, few: int = 6, many: int = 36) -> None:
     with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
         lab = Lab(Path(folder), cleanup)
         add_services(lab, services)
         print(f"{services} services, {few} and {many} hosts. busy: {_CHANGES_PER_SECOND} changes per second")
-        print("fixed, per host: CPU seconds of ansible-playbook and all its processes, including ssh")
-        print("node per host: CPU seconds of sshd and all its processes\n")
-        print(_ROW.format("playbook", "fixed", "per host", "/ping", "node per host", "runs per host"))
+        print("fixed, per host: CPU seconds of ansible-playbook and all its processes. The time per host has these")
+        print("  parts: its main process, its workers with ssh, and the rest: SSH connections and recorder of changes")
+        print("Also per host: elapsed seconds, CPU seconds of sshd and its processes on the node, runs of a module\n")
+        print(_ROW.format(*_COLUMNS))
         compare(lab, few, many)
+        print_polling(lab)
 
 
 def add_services(lab: Lab, total: int) -> None:
@@ -81,7 +106,7 @@ def add_services(lab: Lab, total: int) -> None:
 
 def compare(lab: Lab, few: int, many: int) -> None:
     """Print one line for each playbook."""
-    lab.ctl.write("ping.yml", json.dumps(_PING))
+    lab.ctl.write("ping.yml", json.dumps([{**_PLAY, "tasks": [{"ansible.builtin.ping": None}]}]))
     # Python compiles the files of Ansible and of the collection in their first run.
     _measure(lab, "metal.nodenet.verify", 1)
     ping = 0.0
@@ -91,13 +116,26 @@ def compare(lab: Lab, few: int, many: int) -> None:
         with cluster as churn:
             small, large = (_measure(lab, playbook, hosts) for hosts in (few, many))
         assert not churn or churn.changes >= 0.9 * _CHANGES_PER_SECOND * churn.seconds, "the cluster changed too slowly"
-        controller, nodes, runs = ((more - less) / (many - few) for less, more in zip(small, large))
-        ping = ping or controller
-        print(_ROW.format(title, f"{small.controller - few * controller:.1f}", f"{controller:.3f}",
-                          f"{controller / ping:.1f}", f"{nodes:.2f}", f"{runs:.2f}"), flush=True)
+        host = Cost(*((more - less) / (many - few) for less, more in zip(small, large)))
+        ping = ping or host.controller
+        print(_ROW.format(
+            title, f"{small.controller - few * host.controller:.1f}", f"{host.controller:.3f}",
+            f"{host.controller / ping:.1f}", f"{host.main:.3f}", f"{host.workers:.3f}",
+            f"{host.controller - host.main - host.workers:.3f}", f"{host.seconds:.2f}", f"{host.nodes:.2f}",
+            f"{host.module_runs:.2f}"), flush=True)
 
 
-def _measure(lab: Lab, playbook: str, hosts: int) -> Cost:
+def print_polling(lab: Lab) -> None:
+    """Print what Ansible's main process needs while all its forks are busy."""
+    costs = []
+    for seconds in (0, _WAIT_SECONDS):
+        sleep = f"sleep {{{{ {seconds} if inventory_hostname == 'host0' else 0 }}}}"
+        lab.ctl.write("wait.yml", json.dumps([{**_PLAY, "tasks": [{"ansible.builtin.command": sleep}]}]))
+        costs.append(_measure(lab, "wait.yml", 2, ("ansible-playbook", "--forks=1")).main)
+    print(f"\npolling without the limit: {(costs[1] - costs[0]) / _WAIT_SECONDS:.3f} CPU seconds per elapsed second")
+
+
+def _measure(lab: Lab, playbook: str, hosts: int, command: Sequence[str] = _SLOW_POLLING) -> Cost:
     lab.ctl.write("hosts.json", json.dumps({"all": {
         "hosts": {f"host{number}": {"ansible_host": node_address(NUMBERS[number % len(NUMBERS)])}
                   for number in range(hosts)},
@@ -110,13 +148,13 @@ def _measure(lab: Lab, playbook: str, hosts: int) -> Cost:
     before = _node_seconds(lab)
     # These are the default arguments of ssh, except that idle connections end sooner.
     run = lab.ctl.run("env", "ANSIBLE_SSH_ARGS=-C -o ControlMaster=auto -o ControlPersist=5s", "python", "-c", _TIME,
-                      "ansible-playbook", "-i", "hosts.json", playbook)
+                      *command, "-i", "hosts.json", playbook)
     assert run.returncode == 0, run.stdout[-5000:] + run.stderr[-5000:]
-    if playbook != "ping.yml":
+    if not playbook.endswith(".yml"):
         report = json.loads((lab.home / ".nodenet/verify.json").read_text())
         assert report["counts"]["ok"] == hosts, report["counts"]
         assert not {"not-diagnosed", "not-judged"} & {finding["code"] for finding in report["findings"]}
-    return Cost(float(run.stdout.split()[-1]), _node_seconds(lab) - before,
+    return Cost(*map(float, run.stdout.splitlines()[-1].split()), _node_seconds(lab) - before,
                 sum(node.exec("cat", "/run/sudo.log").count("COMMAND=") for node in lab.nodes.values()))
 
 
