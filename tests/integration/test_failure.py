@@ -11,8 +11,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy import rules
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import desired
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import desired, mode
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain, DesiredState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import BATCH
 from support.builders import endpoint_slice, port_chain, service
@@ -39,7 +38,7 @@ def with_bad_rule(monkeypatch: pytest.MonkeyPatch, table: str, rule: str, family
             state.tables[table].chains["KUBE-PROXY-CANARY"] = Chain("KUBE-PROXY-CANARY", (rule,))
         return state, warnings
 
-    monkeypatch.setattr(rules, "desired_state", faulty)
+    monkeypatch.setattr(mode, "desired_state", faulty)
 
 
 @pytest.mark.parametrize("start", ["empty", "filled"])
