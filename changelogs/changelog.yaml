@@ -189,12 +189,27 @@ releases:
         - A comment with a slash in a foreign or edited rule is no longer taken for
           the name of a Service, and options that a comment mentions no longer select
           UDP flows for deletion.
+        - A plan also names a chain whose rules only change their order if other chains
+          of its table change, too.
         - A plan that affects more than 200 destinations no longer reads as ``No change
           for traffic`` if the first 200 do not change. Ranges of addresses are compared
           before single ones.
         - A rule that ``nft`` has added to a table of iptables, such as ``ip filter``,
           no longer stops the modules, rollbacks, follow, the healer and the restore
           after a reboot. They read the table chain by chain, keep the rule, and warn.
+        - An audit no longer reports a healthy kube-proxy as stale if the controller's
+          connections to the API server go silent, or if the server's cache lags.
+          It first confirms that it knows all changes of the cluster.
+        - An audit now passes an empty ``kube_nat_node_labels`` to the comparison,
+          as the role passes it to the module.
+        - If the API server fails during an audit, a node whose rules differ is now
+          ``failed`` instead of ``differs``, because it may only be ahead of the controller.
+        - If the input has no ServiceCIDR, an audit in nftables mode says that it
+          has not compared the rule for unused cluster IPs (note ``service-cidrs-unknown``).
+          Add ``servicecidrs`` to the export.
+        - Like kubectl, the controller repeats a request up to 10 times if the API
+          server answers 429 with ``Retry-After``, and does not use ``HTTPS_PROXY``
+          for a server on a loopback address.
         - On a node with Felix's policy chains, the effects of a plan took minutes,
           and the time grew with each pair of pods. They now take seconds.
         - Shares of connections from the node itself no longer add up to more than
@@ -202,8 +217,25 @@ releases:
         - The Molecule scenarios run in the installed collection, where they matched
           no host and succeeded. A scenario now fails if it lacks a step, a playbook,
           a host or a check. They no longer need the collection ``containers.podman``.
+        - The demo and the Molecule scenarios no longer fail now and then because
+          a request gets the source port of an earlier one that was meant to get no
+          reply.
         - The page draws the whole path to a failure in red, also in an audit, and
           also if connections are no longer translated or masqueraded.
+        - The page of a plan no longer shows the first word of the note about ``diff_limit``
+          as the name of a chain.
+        - The playbook ``explain`` names a rule that leaves the nat table with ``-g``
+          before kube-proxy's rules, and knows that kube-router can translate services.
+        - The playbook ``explain`` no longer answers yes if existing UDP flows lead
+          to a pod that is gone, or if a node has the address of an endpoint on another
+          node.
+        - The role ``node`` now uses its own variable, such as ``node_families``,
+          if that of the inner role is null, as the manual says and as audits do.
+        - The service that follows the cluster also reads ServiceCIDRs from the API
+          version ``v1beta1``, as snapshots do.
+        - '``nodenet_hosts`` in ``group_vars`` or ``host_vars`` was ignored without
+          a message, and the playbook ran on all hosts. Now a playbook that changes
+          nodes fails before it changes one, and a playbook that only reads warns.'
         - apply - fail on a node that has the desired rules only under the armed guard
           of another run. Before, it was reported as unchanged, and then rolled back.
         - floating_ip - input without Pods no longer removes all floating IPs. The
@@ -249,9 +281,18 @@ releases:
           leaves the report of the run before it. The first task removes these files,
           including ``plan.json``.
       minor_changes:
+        - A variable of a role whose value is an undefined variable is no longer ignored
+          silently. A warning names it.
         - Effects of Calico's rules name pools, floating IPs and blocked ranges, such
           as ``pods of the pool default to the outside``. Each entry of ``traffic.changes``
           has the new key ``subject``.
+        - If one check of an audit fails or lacks a part of the node state, the audit
+          names it as ``not-diagnosed``, and reports the findings of all other checks.
+        - In a plan with ``nodenet_current_endpoints``, the field ``chains`` of a
+          group names the service ports that change, as the diff does.
+        - On a cluster that changes, the nodes compare their rules themselves, as
+          on a quiet cluster. The controller only checks the services that have changed
+          during the request, so its time for each host no longer grows with the cluster.
         - 'The comparison of traffic has a budget of steps. If it cannot finish, ``traffic``
           has the changes that were found, ``complete: false`` and the reason in ``unfinished``.
           The diff, the table, Markdown and the page say so, an audit has the finding
@@ -260,6 +301,17 @@ releases:
           repository. It applies your variables to containers with the names and addresses
           of your nodes, and tests your Services, masquerading, floating IPs and blocked
           ranges with real packets. See ``docs/molecule.md``.
+        - The playbook ``explain`` gives each cause the code that an audit gives it,
+          and ``explain_step`` returns them as ``findings``. It also runs the checks
+          of an audit that concern the connection, and needs four tasks for any path.
+        - The playbooks that only read have one play and fewer tasks, and report no
+          change. No playbook prints a warning about the discovered interpreter for
+          each node, or a source excerpt for a negative result such as drift. A long
+          task prints how many nodes are done.
+        - The reference lists the modules and filters for internal steps apart from
+          the others.
+        - With ``--check --diff``, the modules list the options that change above
+          the diff.
         - apply, rollback - after Ctrl-C, a lost node or a conflict with another run,
           print the guards that are armed, their deadlines, and the commands that
           roll back or confirm. The messages of the modules have a command, too.
@@ -292,10 +344,16 @@ releases:
         porting guide.
     fragments:
       - 0.2.0.yml
+      - busy-audit.yml
+      - diff-options.yml
       - follow-beside-other-programs.yml
       - input-of-the-cluster.yml
+      - lost-requests.yml
       - molecule-for-users.yml
+      - one-judge.yml
       - reports-of-plans-and-audits.yml
+      - settings.yml
+      - silent-watch.yml
       - traffic-effects-beside-felix.yml
       - window-rollback.yml
     release_date: '2026-12-26'
