@@ -3,6 +3,13 @@
 # fleet_dest, it first removes the report of the last run there. fleet_audit and fleet_readiness select the report.
 - name: Read the cluster
   nodenet_read_cluster:
+  vars:
+    nodenet_task_options:
+      allow_empty: nodenet_allow_empty
+      max_service_loss_percent: nodenet_max_service_loss_percent
+      service_cidrs: nodenet_service_cidrs
+      node_networks: nodenet_node_networks
+      overlaps: nodenet_overlaps
   run_once: true
   register: fleet_snapshot
 

@@ -46,11 +46,9 @@ _OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
 #: Options for which an empty value is no value.
 _NOT_EMPTY = ("cluster", "families", "node_name", "node_addresses", "allowed_external_ips", "saves", "addresses",
               "guard")
-#: The variables of the playbooks by option of ``cluster_snapshot``: those that select the source, and the others.
+#: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.
 _SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
                      "select": "nodenet_select"}
-SNAPSHOT_VARIABLES = {option: f"nodenet_{option}" for option in (
-    "allow_empty", "max_service_loss_percent", "service_cidrs", "node_networks", "overlaps")}
 
 
 class Variables:
@@ -110,7 +108,7 @@ def task_options(module: str, arguments: Mapping[str, Any], variables: Variables
             _warn_about_state_dirs(module, variables)
         _add_playbook_options(module, options, variables.get("fleet_options") or {})
     else:
-        given = _named_options(variables.get("nodenet_task_options") or {}, variables)
+        given = _named_options(variables)
         options = Options({**arguments, **given.values}, given.variables)
     if module in (*ARGUMENTS, "nftables_readiness"):
         options.values.update(kubespray_options(options.values, variables.get))
@@ -128,7 +126,7 @@ def snapshot_options(variables: Variables) -> Options | None:
     if variables.is_on("fleet_of_saves"):
         # A support bundle may lack objects. It must not become the state that the next apply is compared with.
         values.update(dest=f"{values['dest']}-of-saves", allow_empty=True, max_service_loss_percent=100)
-    given = _named_options(SNAPSHOT_VARIABLES, variables)
+    given = _named_options(variables)
     return Options({**values, **given.values}, {**_SOURCE_VARIABLES, **given.variables})
 
 
@@ -158,7 +156,8 @@ def role_variables(module: str) -> dict[str, list[str]]:
             if option not in _INTERNAL}
 
 
-def _named_options(names: Mapping[str, str], variables: Variables) -> Options:
+def _named_options(variables: Variables) -> Options:
+    names: Mapping[str, str] = variables.get("nodenet_task_options") or {}
     values = {option: _read(variables, name, is_optional=True) for option, name in names.items()}
     return Options(_with_a_value(values), dict(names))
 

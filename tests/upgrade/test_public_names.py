@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes, readiness_codes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import SNAPSHOT_VARIABLES
 from support.fleet import TOP
 
 LIST = Path(__file__).with_name("public_names.txt")
@@ -57,7 +56,7 @@ def playbooks():
     lines = [line for path in files for line in path.read_text().splitlines()]
     described, used = ({name for line in lines if line.lstrip().startswith("#") == comment
                         for name in re.findall(r"\bnodenet_\w+", line)} for comment in (True, False))
-    yield from (f"playbook variable {name}" for name in described & {*used, *SNAPSHOT_VARIABLES.values()})
+    yield from (f"playbook variable {name}" for name in described & used)
 
 
 def commands(prefix, parser):

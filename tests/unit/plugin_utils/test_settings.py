@@ -151,8 +151,9 @@ def test_a_message_names_the_variable(module, task, message, expected):
 
 
 def test_the_snapshot_of_saved_files_accepts_any_cluster_unless_a_variable_forbids_it():
+    task = yaml.safe_load((TOP / "playbooks/tasks/read_cluster.yml").read_text())[0]
     snapshot = snapshot_options(variables({"fleet_source": {"file": ["/c"]}, "fleet_dir": "/d", "fleet_of_saves": True,
-                                           "nodenet_allow_empty": False}))
+                                           "nodenet_allow_empty": False, **task["vars"]}))
     assert [snapshot.values[name] for name in ("dest", "allow_empty", "max_service_loss_percent")] == [
         "/d/snapshots-of-saves", False, 100]
     assert snapshot.name_variables("file: /c was not found") == "nodenet_cluster_file: /c was not found"
