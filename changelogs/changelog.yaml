@@ -292,7 +292,7 @@ releases:
           group names the service ports that change, as the diff does.
         - On a cluster that changes, the nodes compare their rules themselves, as
           on a quiet cluster. The controller only checks the services that have changed
-          during the request, so its time for each host no longer grows with the cluster.
+          during the request.
         - 'The comparison of traffic has a budget of steps. If it cannot finish, ``traffic``
           has the changes that were found, ``complete: false`` and the reason in ``unfinished``.
           The diff, the table, Markdown and the page say so, an audit has the finding

@@ -27,6 +27,7 @@ class Option:
 
     def field(self) -> Any:
         """Return the field of a dataclass for this option."""
+        # pylint: disable=invalid-field-call
         if isinstance(self.default, list):
             return dataclasses.field(default_factory=self.default.copy, metadata={Option: self})
         return dataclasses.field(default=self.default, metadata={Option: self})

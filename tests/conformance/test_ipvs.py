@@ -170,7 +170,7 @@ def test_the_playbooks_with_an_inventory_of_kubespray(tmp_path):
         "children": {"kube_node": {"hosts": {"worker": {"kube_override_hostname": "node1"}}},
                      "etcd": {"hosts": {"worker": {}, "etcd1": {}}}}}}))
     lists = {RESOURCES[kind].paths[0]: ("discovery.k8s.io/v1" if "Slice" in kind else "v1", kind,
-                                    [one for one in saved.items if one["kind"] == kind])
+                                        [one for one in saved.items if one["kind"] == kind])
              for kind in ("Node", "Service", "EndpointSlice", "ConfigMap")}
     with api_server(lists) as server:
         pack_files(tmp_path, {"artifacts/admin.conf": json.dumps(

@@ -140,7 +140,8 @@ def test_readers_share_a_confirmation_that_reads_one_object_of_a_large_kind(api,
         api.requests.clear()
         api.put(MOVED)
         moment = time.monotonic() + 1
-        assert set(pool.map(lambda reader: reader.wait_for(moment), [ChangeLog(log._path) for _ in range(50)])) == {""}
+        readers = [ChangeLog(log._path) for _host in range(50)]
+        assert set(pool.map(lambda reader: reader.wait_for(moment), readers)) == {""}
         assert 0 < len(lists_of(api, SERVICES)) < 10
         assert {query["limit"] for query in lists_of(api, SERVICES)} == {"1"}
 

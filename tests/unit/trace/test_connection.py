@@ -29,15 +29,15 @@ def routing(family="ipv4", forwarding=1, rule=None):
     lookup = {"priority": 0, "action": "lookup", "not": False, "others": ()}
     return Routing(Network(
         links={"cni0": Link("bridge", ["10.244.1.1/24", "fd00:1::1/64"], sysctls),
-                "eth0": Link("", [f"{NODE}/24", "2001:db8::11/64"], sysctls), "eth1": Link("", [], sysctls),
-                **dict.fromkeys(("veth5", "veth6"), Link("veth", [], sysctls, master="cni0"))},
+               "eth0": Link("", [f"{NODE}/24", "2001:db8::11/64"], sysctls), "eth1": Link("", [], sysctls),
+               **dict.fromkeys(("veth5", "veth6"), Link("veth", [], sysctls, master="cni0"))},
         sysctls={"net.bridge.bridge-nf-call-iptables": "1",
-                  **{f"net.ipv4.conf.all.{name}": str(value) for name, value in sysctls.items()}},
+                 **{f"net.ipv4.conf.all.{name}": str(value) for name, value in sysctls.items()}},
         routes={family: [Route(255, f"{NODE}/32", "local", 0, ("eth0",)),
-                          Route(255, "10.244.1.1/32", "local", 0, ("cni0",)),
-                          Route(254, "0.0.0.0/0", "unicast", 0, ("eth0",)),
-                          Route(254, "10.244.1.0/24", "unicast", 0, ("cni0",)),
-                          Route(100, "0.0.0.0/0", "unicast", 0, ("eth1",))]},
+                         Route(255, "10.244.1.1/32", "local", 0, ("cni0",)),
+                         Route(254, "0.0.0.0/0", "unicast", 0, ("eth0",)),
+                         Route(254, "10.244.1.0/24", "unicast", 0, ("cni0",)),
+                         Route(100, "0.0.0.0/0", "unicast", 0, ("eth1",))]},
         rules={family: [{**lookup, **one} for one in ({"table": 255}, rule, {"table": 254}) if one]}), family)
 
 

@@ -10,10 +10,10 @@ from collections.abc import Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import node_families
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-                FELIX_PROGRAMS,
-                PROXY_PROGRAMS,
-                OtherProgram,
-                running_programs,
+    FELIX_PROGRAMS,
+    PROXY_PROGRAMS,
+    OtherProgram,
+    running_programs,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part

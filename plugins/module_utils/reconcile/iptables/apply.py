@@ -106,8 +106,6 @@ class PlannedChange(NamedTuple):
         return tables
 
 
-
-
 def apply_all(changes: Sequence[PlannedChange], verify: bool, timer: PhaseTimer, summarize: Callable[[], Summarized],
               only_as_planned: bool, warnings: list[Message],
               undos: list[Undo]) -> tuple[Summarized, list[Dump | None]]:
