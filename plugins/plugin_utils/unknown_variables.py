@@ -26,8 +26,9 @@ PLAYBOOK_VARIABLES = frozenset(f"nodenet_{name}" for name in (
     "hosts", "ignore", "max_nodes", "max_service_loss_percent", "node_networks", "overlaps", "plan", "planned_input",
     "probe_tasks", "probes", "recheck_delay", "refuse", "reports", "rollback_run", "saves", "select", "serial",
     "service_cidrs", "slice", "via"))
-#: Variables that the collection sets itself, and that resemble one for users.
-_INTERNAL = {"nodenet_probe", "persistence_healers", *(f"{prefix_of(module)}_result" for module in MODULE_ORDER)}
+#: Variables that the collection sets itself, and that resemble one for users or are there in each task of an audit.
+_INTERNAL = {"nodenet_probe", "persistence_healers", "nodenet_inventory_cluster", "nodenet_results_dir",
+             "nodenet_results_only", *(f"{prefix_of(module)}_result" for module in MODULE_ORDER)}
 
 
 def _documented(role: str) -> Iterator[str]:

@@ -76,7 +76,7 @@ class Cost(NamedTuple):
     module_runs: int
 
 
-def main(services: int = 3000, few: int = 6, many: int = 36) -> None:
+def main(services: int = 3000, few: int = 6, many: int = 66) -> None:
     with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
         lab = Lab(Path(folder), cleanup)
         add_services(lab, services)

@@ -35,6 +35,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport im
 #: Seconds after which the log is confirmed even if no reader asks. Otherwise a cache that lags could hide the changes
 #: that a frozen kube-proxy lacks.
 _UNASKED_SECONDS = 60
+#: Seconds between two looks at requests and histories: while a confirmation is due, and otherwise.
+_BUSY_PAUSE, _IDLE_PAUSE = 0.05, 0.4
 
 
 def start_recorder(folder: str, snapshot: Snapshot, api: Mapping[str, Any], expressions: Mapping[str, str],
@@ -79,12 +81,13 @@ def _start_thread(history: History, work: Callable[..., None], *arguments: Any) 
 
 def _answer_readers(job: Mapping[str, Any], histories: Sequence[History], write: Callable[[LogEntry], None]) -> None:
     """Pass the requests of all readers to the histories, and write up to when all of them are confirmed."""
-    requests, asked, written = 0, time.monotonic(), None
+    requests, asked, due, written = 0, time.monotonic(), -math.inf, None
     with open(job["log"] + REQUESTS, "rb") as file:
         while _is_needed(job):
             size = os.fstat(file.fileno()).st_size
             if size > requests or time.monotonic() > asked + _UNASKED_SECONDS:
-                requests, asked = size, time.monotonic()
+                asked = time.monotonic()
+                requests, due = size, asked
                 for history in histories:
                     history.ask()
             entry = LogEntry(min(history.confirmed for history in histories), "", CONFIRMED, (),
@@ -92,7 +95,7 @@ def _answer_readers(job: Mapping[str, Any], histories: Sequence[History], write:
             if entry != written:
                 write(entry)
                 written = entry
-            time.sleep(0.05)
+            time.sleep(_BUSY_PAUSE if entry.time < due else _IDLE_PAUSE)
 
 
 def _main() -> None:
