@@ -39,6 +39,7 @@ build_ignore:
   - __pycache__
   - "*.pyc"
   # Everything except the README.
+  - tests/conformance/calico_clusters/[!R]*
   - tests/conformance/cases/[!R]*
   - tests/conformance/felix/cases/[!R]*
   - tests/conformance/felix/cluster/[!R]*
