@@ -13,8 +13,6 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.old_tables import OLD_BACKEND
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import backends_in_use
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
@@ -22,8 +20,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state imp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 
-#: The beginnings of chain names that show where a program has written.
-PROXY_CHAINS, FELIX_CHAINS = ("KUBE-SERVICES",), ("cali-",)
+#: The beginnings of chain names that show where kube-proxy has written.
+PROXY_CHAINS = ("KUBE-SERVICES",)
 #: The images of kube-proxy and Felix follow these chains of the kubelet.
 _HINTS = ("KUBE-IPTABLES-HINT", "KUBE-KUBELET-CANARY")
 
@@ -31,7 +29,7 @@ _HINTS = ("KUBE-IPTABLES-HINT", "KUBE-KUBELET-CANARY")
 def audit_context(options: RunOptions, tables: Sequence[str], node: NodeState,
                   chains: Sequence[str]) -> RunContext:
     """Return the context in which the rules of one program are compared. ``chains``: see ``PROXY_CHAINS``."""
-    for family, dumps in _shared_families(node, options):
+    for family, dumps in shared_families(node, options):
         default = node.tools(family).default
         backend = options.backend if options.backend in dumps else max(dumps, key=lambda name: (
             dumps[name].has_chain(chains), dumps[name].has_chain(_HINTS), name == default))
@@ -39,15 +37,7 @@ def audit_context(options: RunOptions, tables: Sequence[str], node: NodeState,
     return RunContext(options, tables, node)
 
 
-def old_felix_chains(context: RunContext) -> Iterator[Finding]:
-    """Yield a warning if the backend that is not compared has chains of Calico, too."""
-    for _family, dumps in _shared_families(context.node, context.options):
-        if all(dump.has_chain(FELIX_CHAINS) for dump in dumps.values()):
-            yield from (OLD_BACKEND.finding(f"chains of Calico are left over in the iptables backend {name}")
-                        for name in dumps if name != context.options.backend)
-
-
-def _shared_families(node: NodeState, options: RunOptions) -> Iterator[tuple[str, dict[str, Dump]]]:
+def shared_families(node: NodeState, options: RunOptions) -> Iterator[tuple[str, dict[str, Dump]]]:
     """Yield the families in which both backends are in use, IPv4 first, with their rules."""
     for family in sorted(options.families or node.families()):
         # The comparison reports the error if it needs these rules.

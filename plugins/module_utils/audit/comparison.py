@@ -10,11 +10,14 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import (
-    FELIX_CHAINS,
-    PROXY_CHAINS,
-    audit_context,
-    old_felix_chains,
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.calico import (
+    CALICO_NFTABLES,
+    calico_context,
+    expects_calico,
+    old_chains,
+    uses_nftables,
+    without_unused_ipv6,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.services import ServiceComparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.unread import with_checked_kinds
@@ -23,7 +26,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import OTHER_PROXY
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     INFO,
     WARNING,
@@ -120,8 +122,9 @@ class Comparison(NamedTuple):
             return [NOT_DIAGNOSED.finding(str(error))]
 
     def _context(self, node: NodeState) -> RunContext:
-        return audit_context(self.params, self.module.tables, node,
-                             PROXY_CHAINS if self.module is KUBE_NAT_CHAINS else FELIX_CHAINS)
+        if self.module is KUBE_NAT_CHAINS:
+            return audit_context(self.params, self.module.tables, node, PROXY_CHAINS)
+        return calico_context(self.params, self.module.tables, node, self.objects or ())
 
     def _earlier_runs(self, node: NodeState) -> EarlierRuns:
         inherited, explicit = node.facts.get(earlier_runs_fact(self.module.name), ({}, ()))
@@ -141,14 +144,20 @@ class Comparison(NamedTuple):
 
     def _compare(self, context: RunContext, changing: Mapping[str, States]) -> Compared:
         node, warnings = context.node, context.warnings
+        is_managed = bool(self._earlier_runs(node).params)
         if self.module is not KUBE_NAT_CHAINS:
-            warnings += old_felix_chains(context)
-        if self.by_default and not self._earlier_runs(node).params and not _expects_calico(context):
+            if not is_managed and uses_nftables(context):
+                return Compared(RunResult(not_compared=CALICO_NFTABLES.message(
+                    "Calico's own rules are not compared, because Felix uses nftables")))
+            warnings += old_chains(self.params, node, self.objects or ())
+        if self.by_default and not is_managed and not expects_calico(context):
             warnings.append(CALICO_NOT_FOUND.message(
                 "the cluster has Calico, but this node has neither Felix nor its rules, so they are not compared. Set "
                 "node_calico_nat: true to manage them, or false to leave them out"))
             return Compared(RunResult())
         detection: Detection[Any] = with_checked_kinds(self.module, self.detect(context), context)
+        if not is_managed:
+            detection = without_unused_ipv6(detection, node)
         services = ServiceComparison(detection, changing, context) if self._has_services else None
         build = partial(self.module.build, detection.params, detection.objects, context)
         result = result_of_run(detection, context, services.compare if services else partial(run, context, build))
@@ -161,13 +170,6 @@ class Comparison(NamedTuple):
 def earlier_runs_fact(module: str) -> str:
     """Return the name of the fact of a node state that has the ``EarlierRuns`` of a module."""
     return f"earlier runs of {module}"
-
-
-def _expects_calico(context: RunContext) -> bool:
-    """Return False for a node whose rules only the collection manages, without those of Calico."""
-    node, options = context.node, context.options
-    return bool(options.saves or other_agents(node) or (node.programs(PROXY_PROGRAMS) and not options.takeover)
-                or any(one.dump.has_chain(FELIX_CHAINS) for one in context.rules_to_remove()))
 
 
 def _replaced_proxy(context: RunContext) -> Message:

@@ -43,7 +43,7 @@ RULES_CHANGED = Code("changed", DRIFT, "the rules of these services or chains ar
 RULES_LEFT_OVER = Code("left-over", DRIFT, "these services or chains have rules that should not exist", REWRITE)
 NOTHING_COMPARED = Code(
     "not-compared", UNKNOWN,
-    "kube-proxy before 1.29 runs in IPVS mode, Felix in nftables mode, or saved files are incomplete",
+    "kube-proxy before 1.29 runs in IPVS mode, or saved files are incomplete",
     "Do what the message says, or leave the node out with nodenet_hosts")
 NO_TRAFFIC_EFFECT = Code("no-traffic-effect", INFO,
                          "the differences change no connection, such as a rule that only counts",

@@ -64,7 +64,8 @@ class RunContext:
         """Return the iptables tools of each family. Only those of IPv6 may be missing."""
         found = self._tools(self.families(), needed=True)
         for family, by_backend, _default in found:
-            if self.options.backend not in (AUTO, *by_backend):
+            # The saved file of a backend without rules is empty.
+            if self.options.backend not in (AUTO, *by_backend) and not self.options.saves:
                 raise BackendError(f"{family}: this node does not have the iptables backend {self.options.backend}, "
                                    f"only {', '.join(by_backend)}")
         return found
@@ -79,6 +80,7 @@ class RunContext:
         applied = (self.applied_backends or {}).get(tools.family, "")
         is_fixed = applied in tools.by_backend
         backend = applied if is_fixed else self.options.backend
+        backend = backend if backend in tools.by_backend else AUTO
         rules = self.node.rules(tools.family, backend, self.tables, self.allow_both or is_fixed)
         if not self.allow_both:
             self.warnings += other_backend_warnings(rules[0].tool, self.node.dumps(tools.family, backend))

@@ -129,6 +129,11 @@ def of_cluster(objects: Sequence[Any], node_name: str, warnings: list[str]) -> I
     yield from (found[key] for key in wanted if key in found)
 
 
+def configuration_of(node: NodeState, objects: Sequence[Any], node_name: str) -> Configuration:
+    """Return the configuration of a node's Felix, for callers that report no warnings. Raises ``ObjectError``."""
+    return Configuration([*node.read(LOCAL_SOURCES), *of_cluster(objects, node_name, [])], [])
+
+
 def enables_floating_ips(objects: Iterable[Any]) -> bool:
     """Return whether a FelixConfiguration enables floating IPs, for any node. Raises ``ObjectError``."""
     sources = [Source("", _values(KubernetesObject("FelixConfiguration", raw, [], namespaced=False)))

@@ -54,7 +54,7 @@ def build(options: ServiceLoopOptions, objects: Sequence[Any] | None, context: R
         cidrs, cidr_warnings = read_cidrs(options.cidrs or ())
     else:
         configurations = configurations if isinstance(configurations, list) else [configurations]
-        cidrs, cidr_warnings = read_bgp_configuration(configurations)
+        cidrs, cidr_warnings = read_bgp_configuration(configurations, is_optional=bool(cluster))
         if not cluster:
             warnings += inline_mistakes("bgp_configuration", configurations)
         if (cluster or configurations) and options.action != DISABLED and not options.bpf:

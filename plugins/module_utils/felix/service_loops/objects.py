@@ -38,10 +38,11 @@ def read_cidrs(texts: Iterable[object]) -> tuple[list[ServiceCidr], list[str]]:
     return found, warnings
 
 
-def read_bgp_configuration(raws: Iterable[object]) -> tuple[list[ServiceCidr], list[str]]:
+def read_bgp_configuration(raws: Iterable[object], is_optional: bool = False) -> tuple[list[ServiceCidr], list[str]]:
     """Return the ranges of the BGPConfiguration ``default`` in a list of objects, and warnings.
 
-    Other kinds are ignored. Raises :class:`ObjectError`.
+    Other kinds are ignored. ``is_optional``: the objects are those of a cluster, and most have none. Raises
+    :class:`ObjectError`.
     """
     warnings: list[str] = []
     default: KubernetesObject | None = None
@@ -54,7 +55,8 @@ def read_bgp_configuration(raws: Iterable[object]) -> tuple[list[ServiceCidr], l
         else:
             default = item
     if default is None:
-        warnings.append(f"bgp_configuration: there is no BGPConfiguration {_DEFAULT}, so no address is blocked")
+        if not is_optional:
+            warnings.append(f"bgp_configuration: there is no BGPConfiguration {_DEFAULT}, so no address is blocked")
         return [], warnings
     return _service_cidrs(default), list(dict.fromkeys(warnings))
 

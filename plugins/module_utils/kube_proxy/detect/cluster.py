@@ -29,10 +29,12 @@ PROXY_CONFIG = "ConfigMap kube-proxy"
 _NODE_CIDR: dict[str, Any] = {"mode": "node_cidr", "cidrs": [], "interface": None}
 
 
-def add_cluster(rules: Sequence[Source], objects: Iterable[Any], node_name: str, warnings: list[str]) -> list[Source]:
+def add_cluster(rules: Sequence[Source], objects: Iterable[Any], node_name: str, warnings: list[str],
+                implied: Sequence[str] = ()) -> list[Source]:
     """Return the sources ``rules``, the ConfigMap ``kube-system/kube-proxy`` and the Node object, as far as they exist.
 
     Fields that do not have the expected type are ignored: the module reports them when it reads the cluster.
+    ``implied``: the addresses that may be the only ones to accept node ports if none are configured.
     """
     configuration: dict[str, Any] = {}
     node: Any = None
@@ -47,7 +49,7 @@ def add_cluster(rules: Sequence[Source], objects: Iterable[Any], node_name: str,
     info = _field(node, "status", "nodeInfo")
     version = str(_field(info, "kubeProxyVersion") or _field(info, "kubeletVersion") or "")
     return [
-        *(source._replace(options=_complete(source.options, configuration, pod_cidrs)) for source in rules),
+        *(source._replace(options=_complete(source.options, configuration, pod_cidrs, implied)) for source in rules),
         Source(PROXY_CONFIG, configuration),
         # A node without rules must not get the faults of an early patch release because of its kubelet.
         Source("Node object", {}, [PROXY_VERSIONS[name].minor for name in supported_versions(version, warnings)]),
@@ -72,7 +74,8 @@ def configured_mode(objects: Iterable[Any]) -> str:
     return ""
 
 
-def _complete(rules: Mapping[str, Any], configuration: Mapping[str, Any], pod_cidrs: Sequence[Any]) -> dict[str, Any]:
+def _complete(rules: Mapping[str, Any], configuration: Mapping[str, Any], pod_cidrs: Sequence[Any],
+              implied: Sequence[str]) -> dict[str, Any]:
     """Return the options that the rules tell, with the configured values if these lead to the same rules.
 
     The rules have only the CIDRs of families with Services, and the current addresses of the node.
@@ -85,7 +88,9 @@ def _complete(rules: Mapping[str, Any], configuration: Mapping[str, Any], pod_ci
     elif cidrs and _contains(pod_cidrs, cidrs, equal=True):
         options["detect_local"] = _NODE_CIDR
     addresses, networks = rules.get("nodeport_addresses"), configuration.get("nodeport_addresses")
-    if addresses and networks and (networks == [PRIMARY] or _contains(networks, addresses)):
+    is_default = networks == [] and implied and all(
+        text == PRIMARY or text.partition("/")[0] in implied for text in addresses or ())
+    if addresses and (is_default or (networks and (networks == [PRIMARY] or _contains(networks, addresses)))):
         options["nodeport_addresses"] = networks
     return options
 

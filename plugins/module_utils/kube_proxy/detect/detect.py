@@ -99,7 +99,7 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         if not processes:
             # These rules may be our own.
             found = found.without(earlier.explicit)
-        sources += _rules_and_cluster(params, found, objects, warnings)
+        sources += _rules_and_cluster(replace(params, mode=mode.name), found, objects, warnings)
     detection = _combine(replace(params, mode=mode.name), names, sources, objects, [*silent, *warnings])
     if params.mode == AUTO and mode is not DEFAULT_MODE:
         detected = {"mode": {"value": mode.name, "source": origin}, **(detection.detected or {})}
@@ -151,7 +151,9 @@ def _detect_saved(params: ProxyParams, names: Sequence[str], context: RunContext
 
 def _rules_and_cluster(params: ProxyParams, found: Source, objects: Sequence[Any] | None,
                        warnings: list[str]) -> list[Source]:
-    return add_cluster([found], objects or (), node_name_of(params.node_name), warnings)
+    name = node_name_of(params.node_name)
+    implied = node_addresses(objects or (), name) if mode_named(params.mode).table else []
+    return add_cluster([found], objects or (), name, warnings, implied)
 
 
 def _combine(params: ProxyParams, names: Sequence[str], sources: Sequence[Source], objects: Sequence[Any] | None,

@@ -59,7 +59,7 @@ class IptablesTools(NamedTuple):
 
     def preferred(self, backend: str) -> Iptables:
         """Return the tool that is used if the node has no chains yet."""
-        return self.by_backend[self.default if backend == AUTO else backend]
+        return self.by_backend[backend if backend in self.by_backend else self.default]
 
 
 def node_families(include_disabled: bool = False) -> tuple[str, ...]:

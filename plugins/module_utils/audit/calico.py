@@ -1,0 +1,107 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides which rules of Calico an audit compares: those of which backend and which address families, or none."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import audit_context, shared_families
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.old_tables import OLD_BACKEND
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.backend import felix_backend
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
+    FELIX_PROGRAMS,
+    PROXY_PROGRAMS,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+
+CALICO_NFTABLES = Code(
+    "calico-nftables", NOTE, "Felix uses its nftables dataplane. The diagnosis follows its rules, but they are not "
+    "compared with Calico's objects", "Nothing. Check single connections with metal.nodenet.explain", whole_node=True)
+_CHAINS = ("cali-",)
+
+
+def calico_context(options: ModuleOptions, tables: Sequence[str], node: NodeState,
+                   objects: Sequence[Any]) -> RunContext:
+    """Return the context for the backend that Felix uses, which need not be that of kube-proxy."""
+    context = audit_context(options, tables, node, _CHAINS)
+    backend = _contested_backend(options, node, objects)
+    if not backend or backend == context.options.backend or options.backend == context.options.backend:
+        return context
+    return RunContext(replace(options, backend=backend), tables, node, allow_both=True)
+
+
+def old_chains(options: ModuleOptions, node: NodeState, objects: Sequence[Any]) -> Iterator[Finding]:
+    """Yield a warning if both backends have chains of Calico. It names the old ones only if they are known."""
+    backend = _contested_backend(options, node, objects)
+    if backend:
+        other = "legacy" if backend == "nft" else "nft"
+        yield OLD_BACKEND.finding(f"chains of Calico are left over in the iptables backend {other}")._replace(
+            fix=f"Felix uses {backend}. Delete only the chains cali-* of iptables-{other}, or reboot the node")
+    elif backend is not None:
+        yield OLD_BACKEND.finding("both iptables backends have chains of Calico, and nothing tells which of them "
+                                  "Felix uses")._replace(fix="Reboot the node. Felix then writes only its own again")
+
+
+def _contested_backend(options: ModuleOptions, node: NodeState, objects: Sequence[Any]) -> str | None:
+    """Return Felix's backend if both have chains of Calico, an empty text if it is unknown, and otherwise None."""
+    for _family, dumps in shared_families(node, options):
+        if all(dump.has_chain(_CHAINS) for dump in dumps.values()):
+            in_use = [name for name, dump in dumps.items() if dump.has_chain(("cali-PREROUTING", "cali-FORWARD"))]
+            return felix_backend(node, dumps, objects, options.node_name or node.hostname()) or (
+                in_use[0] if len(in_use) == 1 else "")
+    return None
+
+
+def uses_nftables(context: RunContext) -> bool:
+    """Return whether Felix has its rules in nftables. A stopped Felix may have left that table in another mode."""
+    node = context.node
+    return "calico" in node.table_names() and not context.options.takeover and bool(
+        node.programs(FELIX_PROGRAMS) or not _has_chains(node, IPV4))
+
+
+def expects_calico(context: RunContext) -> bool:
+    """Return False for a node whose rules only the collection manages, without those of Calico."""
+    node, options = context.node, context.options
+    return bool(options.saves or other_agents(node) or (node.programs(PROXY_PROGRAMS) and not options.takeover)
+                or any(rules.dump.has_chain(_CHAINS) for rules in context.rules_to_remove()))
+
+
+def without_unused_ipv6(detection: Detection[Any], node: NodeState) -> Detection[Any]:
+    """Return the detection for IPv4 only, if nothing sets the families and Calico has no pool and no chain in IPv6.
+
+    Calico's manifest turns IPv6 off in Felix's environment, which no object and no saved file shows. Runs that write
+    do not conclude this, because a node that they have not written yet looks the same.
+    """
+    params, detected, objects = detection.params, detection.detected or {}, detection.objects or ()
+    if not isinstance(params, CalicoOptions) or detected.get("families", {}).get("source") != "default" or (
+            "IPPool" not in kinds_read(objects) or any(map(_is_ipv6_pool, objects))
+            or _has_chains(node, IPV6) or not _has_chains(node, IPV4)):
+        return detection
+    return replace(detection, params=replace(params, families=[IPV4]), detected={
+        **detected, "families": {"value": [IPV4], "source": "no chain and no pool in IPv6"}})
+
+
+def _is_ipv6_pool(item: Any) -> bool:
+    spec = item.get("spec") if isinstance(item, dict) and item.get("kind") == "IPPool" else None
+    return isinstance(spec, dict) and ":" in str(spec.get("cidr"))
+
+
+def _has_chains(node: NodeState, family: str) -> bool:
+    # The comparison reports the error if it needs these rules.
+    with suppress(NetfilterError):
+        return any(dump.has_chain(_CHAINS) for dump in node.dumps(family).values())
+    return False
