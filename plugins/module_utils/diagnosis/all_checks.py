@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks import (
     address_conflicts,
+    bound_addresses,
+    cluster_dns,
     conntrack_table,
     delivery,
     endpoints,
@@ -27,11 +29,13 @@ CHECKS = (
     old_ipvs.CHECK,
     old_tables.CHECK,
     endpoints.CHECK,
+    cluster_dns.CHECK,
     proxy_options.CHECK,
     service_cidrs.CHECK,
     delivery.CHECK,
     pod_routes.CHECK,
     address_conflicts.CHECK,
+    bound_addresses.CHECK,
     tunnels.CHECK,
     reverse_path.CHECK,
     udp_flows.CHECK,

@@ -59,6 +59,14 @@ def find_clients(view: NodeView) -> dict[str, list[Client]]:
         kind: [one for one in found if one.interface != ANY or not rules.routing] for kind, found in clients.items()}}
 
 
+def peer_nodes(view: NodeView) -> list[Client]:
+    """Return some other nodes as clients."""
+    addresses = (network_ranges(node.node_ips[view.family]) for node in view.cluster.nodes.values()
+                 if node.name != view.node_name and view.family in node.node_ips)
+    return [Client(address, arrival_interface(view.rules, address)) for address in islice(addresses, _SAMPLE)
+            if not intersect(address, view.rules.local)]
+
+
 def _pods(view: NodeView) -> Iterator[Client]:
     routing, node = view.rules.routing, view.cluster.nodes.get(view.options.node_name)
     if routing is None:

@@ -61,8 +61,6 @@ NETWORK_POLICY = Code(
 _POLICY_CHAIN = re.compile(r"cali-|KUBE-(?:POD-FW|NWPLCY|ROUTER)|WEAVE-NPC|CILIUM|AZURE-NPM|ANTREA-POL|MULTI-"
                            r"|(?!.*_policy_).*(?i:policy|netpol)")
 _POLICY_TABLE = re.compile(r"calico|kube-router|network-?polic")
-#: Each pod needs it, so no firewall is meant to block it.
-_API_SERVER = ("default", "kubernetes")
 
 
 def judge(exchange: Exchange, intent: Intent | None = None) -> Cause | None:
@@ -126,8 +124,11 @@ def _may_be_intended(exchange: Exchange, intent: Intent) -> bool:
     if client == NODE_ITSELF and not exchange.works and not exchange.request.branch.original and (
             drop_of(exchange).code == NO_ROUTE):
         return not is_cluster_ip or intent.view.family != IPV4
-    return client == OUTSIDE or (not is_cluster_ip and client != OTHER_NODES) or (
-        intent.endpoint_kind == OTHER_HOST and intent.port.key[:2] != _API_SERVER)
+    if client == OUTSIDE or (not is_cluster_ip and client != OTHER_NODES):
+        return True
+    # A node that serves a Service is a part of the cluster, like a pod.
+    return intent.endpoint_kind == OTHER_HOST and not intent.port.is_essential and not intersect(
+        exchange.request.branch.packets.destination, intent.view.hosts)
 
 
 def _wrong_destination(branch: Branch, intent: Intent, steps: Sequence[Step], foreign: Sequence[Step]) -> Cause | None:

@@ -9,7 +9,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from difflib import get_close_matches
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import format_name
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import ERROR, Code, Message
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import ERROR, NOTE, Code, Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Node
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
@@ -25,6 +25,9 @@ _SHOWN = 3
 _NAME_LENGTH = 253
 UNKNOWN_NODE = Code("unknown-node", ERROR, "the cluster has no Node of this name",
                     "Set node_name to the name of this node in the cluster")
+NODE_AS_EXTERNAL_IP = Code(
+    "node-as-external-ip", NOTE, "a Service has the address of a node in `externalIPs`, and gets its port there",
+    "Remove the address from the Service, unless that is intended")
 
 
 def check_ports(ports: Sequence[ServicePort], nodes: Mapping[str, Node], endpoint_nodes: Collection[str],
@@ -98,7 +101,7 @@ def _shared_frontends(ports: Sequence[ServicePort]) -> Iterator[str]:
 
 
 def _misused_external_ips(nodes: Mapping[str, Node], ports: Sequence[ServicePort],
-                          options: ProxyOptions) -> Iterator[str]:
+                          options: ProxyOptions) -> Iterator[Message]:
     """Yield a warning for each external IP that belongs to a node or is a cluster IP."""
     if not any(port.external_ips for port in ports):
         return
@@ -108,9 +111,11 @@ def _misused_external_ips(nodes: Mapping[str, Node], ports: Sequence[ServicePort
     cluster_ips = {port.cluster_ip: f"the cluster IP of {_service(port)}" for port in ports}
     for port in ports:
         for ip in port.external_ips:
-            for owner in (owners.get(ip), cluster_ips.get(ip)):
-                if owner:
-                    yield f"Service {_service(port)}: spec.externalIPs: {ip!r} is also {owner}"
+            start = f"Service {_service(port)}: spec.externalIPs: {ip!r} is also"
+            if ip in owners:
+                yield NODE_AS_EXTERNAL_IP.message(f"{start} {owners[ip]}")
+            if ip in cluster_ips:
+                yield f"{start} {cluster_ips[ip]}"
 
 
 def _shared_node_ports(ports: Sequence[ServicePort]) -> Iterator[str]:

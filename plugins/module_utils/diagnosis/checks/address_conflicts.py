@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import Delivery, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, intersect, subtract
 
 ADDRESS_CONFLICT = Code(
-    "address-conflict", WARNING, "a bridge, such as one of Docker, or an address of the node overlaps the pods of "
+    "address-conflict", BROKEN, "a bridge, such as one of Docker, or an address of the node overlaps the pods of "
     "other nodes", "Give the interface a network outside of that of the pods")
 
 

@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients im
     PODS,
     Client,
     find_clients,
+    peer_nodes,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED, Intent
@@ -73,7 +74,8 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
     for delivery in view.deliveries:
         port = delivery.port
         results = known.setdefault((delivery.frontend_kind, delivery.endpoint_kind, port.key.protocol,
-                                    port.external_policy_local, port.key.service == "kubernetes"), [])
+                                    port.external_policy_local, port.is_essential, _serves_other_nodes(view, delivery),
+                                    contains(view.hosts, delivery.values[2])), [])
         result = None
         if traced < MOST_TRACED:
             result = next((one for one in results if all(map(contains, one.values, delivery.values))), None)
@@ -109,7 +111,10 @@ def _trace(view: NodeView, delivery: Delivery, clients: Mapping[str, Sequence[Cl
     samples = {**clients, NODE_ITSELF: [Client(sender(rules, frontend), ANY)]}
     if delivery.frontend_kind == CLUSTER_IP:
         del samples[OUTSIDE]
-    if (delivery.frontend_kind, delivery.endpoint_kind) != (CLUSTER_IP, LOCAL_POD):
+    if _serves_other_nodes(view, delivery):
+        # Most CNIs masquerade what pods send to a node.
+        samples[OTHER_NODES] = [*peer_nodes(view), *samples[OTHER_NODES]]
+    elif (delivery.frontend_kind, delivery.endpoint_kind) != (CLUSTER_IP, LOCAL_POD):
         del samples[OTHER_NODES]
     if rules.local == LOOPBACK[rules.family]:
         del samples[NODE_ITSELF]
@@ -129,6 +134,12 @@ def _trace(view: NodeView, delivery: Delivery, clients: Mapping[str, Sequence[Cl
                 problems[kind] = problem
     observer.comparisons.extend((endpoint, one.address) for one in clients[PODS])
     return _Result(problems, [_equivalent(value, observer) for value in delivery.values])
+
+
+def _serves_other_nodes(view: NodeView, delivery: Delivery) -> bool:
+    """Return whether the endpoint is this node itself, and other nodes send connections to it."""
+    return delivery.frontend_kind == CLUSTER_IP and not delivery.port.internal_policy_local and (
+        contains(view.rules.local, delivery.values[2]) and contains(view.node_addresses, delivery.values[2]))
 
 
 def _problem(intent: Intent, sent: Packets, exchanges: Sequence[Exchange]) -> _Problem | None:

@@ -5,40 +5,30 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import WORKS, Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import EXTERNAL_KINDS
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, EXTERNAL_KINDS
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, WARNING, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.flows import UDP_FLOWS, UdpFlows
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, protocol_number
 
 _DELETE = "Delete the flows: conntrack -D -p udp --orig-dst ADDRESS"
 DEAD_FLOWS = Code("dead-flows", BROKEN,
-                  "unanswered UDP flows lead to an address that is not an endpoint of the service", _DELETE)
+                  "unanswered UDP flows of a service or a host port do not lead to one of its pods", _DELETE)
 OLD_FLOWS = Code("old-flows", WARNING, "UDP flows lead to an address that is not an endpoint of the service, but were "
                  "answered once, so their clients may no longer use them", _DELETE)
 
-_TEXT = "UDP flows in the conntrack table lead to addresses that are no endpoints"
-#: By whether the flows were answered. A new flow is not affected.
-_CAUSES = {False: Cause(DEAD_FLOWS, f"unanswered {_TEXT}", outcome=WORKS), True: Cause(OLD_FLOWS, _TEXT, outcome=WORKS)}
 
-
-def _of_family(view: NodeView) -> Iterator[Finding]:
-    services: dict[Cause, set[str]] = {}
-    for name, flows in _stale_flows(view):
-        services.setdefault(_CAUSES[flows.answered], set()).add(name)
-    return (cause.finding(sorted(names)) for cause, names in services.items())
-
-
-def _of_hop(hop: Hop) -> Iterator[Cause]:
-    for _name, flows in _stale_flows(hop.view):
-        if (single(address_number(flows.address)), single(flows.port)) == (
-                hop.sent.destination, hop.sent.destination_port):
-            yield _CAUSES[flows.answered]._replace(fix=_DELETE.replace("ADDRESS", flows.address))
+def findings_of(stale: Iterable[tuple[str, UdpFlows]]) -> Iterator[Finding]:
+    """Yield the findings about flows, which are given with their subjects."""
+    subjects: dict[Cause, set[str]] = {}
+    for name, flows in stale:
+        subjects.setdefault(_cause(flows), set()).add(name)
+    return (cause.finding(sorted(names)) for cause, names in subjects.items())
 
 
 def _stale_flows(view: NodeView) -> Iterator[tuple[str, UdpFlows]]:
@@ -49,19 +39,52 @@ def _stale_flows(view: NodeView) -> Iterator[tuple[str, UdpFlows]]:
     for port, endpoints in zip(view.services.ports, view.services.endpoints):
         if port.key.protocol == "udp" and not view.is_changing(port) and any(endpoint.ready for endpoint in endpoints):
             addresses = {address_number(endpoint.ip) for endpoint in endpoints}
-            frontends.update({(address, number): (port.name, addresses)
-                              for kind, address, number in view.frontends(port) if kind not in EXTERNAL_KINDS})
+            frontends.update({(address, number): (port.name, kind, addresses)
+                              for kind, address, number in view.frontends(port)})
     for flows in view.state.read(UDP_FLOWS[view.family]) if frontends else ():
-        name, valid = frontends.get((address_number(flows.address), flows.port), ("", set()))
-        receiver = address_number(flows.target)
-        # A proxy on the node may take the flows. If the rules differ from the cluster, the flows follow the rules.
-        if name and receiver not in valid and not contains(view.rules.local, receiver) and (
-                not view.is_programmed(receiver) and any(map(view.is_programmed, valid))):
+        name, kind, valid = frontends.get((address_number(flows.address), flows.port), ("", "", set()))
+        # If the rules differ from the cluster, the flows follow the rules.
+        if name and address_number(flows.target) not in valid and _is_stray(view, kind, flows) and (
+                any(map(view.is_programmed, valid))):
             yield name, flows
+
+
+def _is_stray(view: NodeView, frontend_kind: str, flows: UdpFlows) -> bool:
+    """Return whether nothing on the node is meant to send flows where they go."""
+    receiver = address_number(flows.target)
+    if frontend_kind != CLUSTER_IP and _is_untranslated(flows):
+        return not flows.answered
+    if frontend_kind in EXTERNAL_KINDS and any(view.rules.translations(single(receiver))):
+        # Some load balancers use host ports.
+        return False
+    # A proxy on the node may take the flows.
+    return not contains(view.rules.local, receiver) and not view.is_programmed(receiver)
+
+
+def _is_untranslated(flows: UdpFlows) -> bool:
+    return (flows.target, flows.target_port) == (flows.address, flows.port)
+
+
+def _cause(flows: UdpFlows) -> Cause:
+    """Return what it means that flows do not lead to an endpoint. A new flow is not affected."""
+    where = "were never translated" if _is_untranslated(flows) else "lead to addresses that are no endpoints"
+    text = f"UDP flows in the conntrack table {where}"
+    if flows.answered:
+        return Cause(OLD_FLOWS, text, outcome=WORKS)
+    return Cause(DEAD_FLOWS, f"unanswered {text}", outcome=WORKS)
+
+
+def causes_on_hop(hop: Hop, stale: Iterable[tuple[str, UdpFlows]]) -> Iterator[Cause]:
+    """Yield the causes for those flows that have the destination of a request."""
+    for _name, flows in stale if hop.sent.protocol == single(protocol_number("udp")) else ():
+        if (single(address_number(flows.address)), single(flows.port)) == (
+                hop.sent.destination, hop.sent.destination_port):
+            yield _cause(flows)._replace(fix=_DELETE.replace("ADDRESS", flows.address))
 
 
 def _has_udp(view: NodeView) -> bool:
     return any(port.key.protocol == "udp" for port in view.services.ports)
 
 
-CHECK = Check("UDP flows", [UDP_FLOWS], of_family=_of_family, of_hop=_of_hop, applies=_has_udp)
+CHECK = Check("UDP flows", [UDP_FLOWS], of_family=lambda view: findings_of(_stale_flows(view)),
+              of_hop=lambda hop: causes_on_hop(hop, _stale_flows(hop.view)), applies=_has_udp)

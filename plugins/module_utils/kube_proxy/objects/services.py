@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addr
 _DEFAULT_AFFINITY_SECONDS = 10800
 
 _FAMILIES = {"IPv4": IPV4, "IPv6": IPV6}
+_DNS_PORT = 53
 
 
 class ServicePortName(NamedTuple):
@@ -51,6 +52,13 @@ class ServicePort(NamedTuple):
     health_check_node_port: int
     #: Topology hints of endpoints apply.
     hints_enabled: bool
+    #: Pods resolve names through this port.
+    is_cluster_dns: bool = False
+
+    @property
+    def is_essential(self) -> bool:
+        """Whether each pod needs the port, so that no firewall is meant to block it."""
+        return self.is_cluster_dns or self.key[:2] == ("default", "kubernetes")
 
     @property
     def externally_accessible(self) -> bool:
@@ -110,10 +118,15 @@ def read_service(item: ProxyObject, version: ProxyVersion) -> dict[str, list[Ser
         external_ips, vips, source_ranges = _of_family(item, frontends, family, version)
         service_ports[family] = [
             ServicePort(key, name, cluster_ip, port, node_port, external_ips, vips, source_ranges, affinity,
-                        internal_local, external_local, health_check, hints)
+                        internal_local, external_local, health_check, hints, port == _DNS_PORT and _is_dns(item))
             for key, name, port, node_port in ports
         ]
     return service_ports
+
+
+def _is_dns(item: ProxyObject) -> bool:
+    return item.labels.get("k8s-app") == "kube-dns" or (
+        item.namespace == "kube-system" and item.name in ("kube-dns", "coredns"))
 
 
 def _cluster_ips(item: ProxyObject, spec: Mapping[str, Any]) -> dict[str, str]:
