@@ -46,6 +46,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot imp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.api import read_workloads
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import CALICO_RESOURCES, WORKLOAD_RESOURCES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import store_workloads
 
 _SOURCES = ("file", "objects", "api")
 
@@ -91,7 +94,7 @@ class ActionModule(ActionBase):
         services = _services(selected)
         if not options["allow_empty"]:
             _check_kinds(source, items, services, guards)
-        items = selected
+        unselected, items = items, selected
         overlaps = []
         if options["overlaps"] != "ignore":
             overlaps = find_overlaps(read_ranges(items, options["service_cidrs"], options["node_networks"]))
@@ -109,10 +112,26 @@ class ActionModule(ActionBase):
         with file_errors("record_changes"):
             changes = start_recorder(C.DEFAULT_LOCAL_TMP, snapshot, options["api"], options["select"], listings) if (
                 options["record_changes"] and listings) else ""
+        workloads = self._store_workloads(options, unselected, items, calico) if options["workloads"] else ""
         return {"changed": snapshot.is_new, "source": source, "path": snapshot.path, "sha256": snapshot.sha256,
                 "counts": dict(Counter(item["kind"] for item in reduced)), "services": len(services),
                 "lost_services": {"count": len(lost), "names": lost[:10]}, "overlaps": overlaps, "calico": calico,
-                "changes": changes, "notes": guards.notes}
+                "changes": changes, "notes": guards.notes, "workloads": workloads}
+
+    def _store_workloads(self, options: dict[str, Any], items: list[Any], selected: list[Any], calico: bool) -> str:
+        """Keep the selected Services, and all Pods, Namespaces and policies, for this run."""
+        nodes = [item["metadata"]["name"] for item in items if item["kind"] == "Node"]
+        objects = [*(item for item in items if item["kind"] != "Service"),
+                   *(item for item in selected if item["kind"] == "Service")]
+        notes: list[str] = []
+        if options.get("api") is not None:
+            given = check_type_dict(self._task.args["api"]).get("kinds")
+            kinds = [kind for kind in WORKLOAD_RESOURCES
+                     if (calico or kind not in CALICO_RESOURCES) and (given is None or kind in options["api"]["kinds"])]
+            objects = [*(item for item in objects if item["kind"] != "Pod"),
+                       *read_workloads(options["api"], kinds, notes)]
+        with file_errors("workloads"):
+            return store_workloads(C.DEFAULT_LOCAL_TMP, objects, nodes, notes)
 
     def _read(self, options: dict[str, Any], listings: dict[str, Listing]) -> tuple[str, list[Any]]:
         """Return the name of the source and its objects."""

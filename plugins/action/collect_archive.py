@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import stored_objects
 
 
 class ActionModule(ActionBase):
@@ -41,7 +42,10 @@ class ActionModule(ActionBase):
                                     "nodenet_cluster_api, or use the inventory plugin metal.nodenet.cluster")
         try:
             names = read_pod_names(beside_snapshot(snapshot["path"]), snapshot["sha256"])
-            objects = objects_to_collect(load_items(snapshot["path"]), names, self._pods(options["cluster"]))
+            with file_errors("snapshot"):
+                others = stored_objects(snapshot["workloads"])[0] if snapshot.get("workloads") else (
+                    self._pods(options["cluster"]))
+            objects = objects_to_collect(load_items(snapshot["path"]), names, others)
             with file_errors("dest"):
                 missing = write_archive(path, objects, options["hosts"])
         except ClusterFileError as error:

@@ -64,6 +64,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import (
     audited_modules,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import workloads_of_node
 
 display = Display()
 # Ansible imports this file once, and runs it for each host.
@@ -117,6 +118,9 @@ class ActionModule(ActionBase):
                 sources[name] = self._add_module(request, name, values)
             except ValueError as error:
                 results[name] = ModuleAudit(name, RunResult(error=str(error))).to_json()
+        if request.modules and arguments["snapshot"].get("workloads"):
+            node = next(iter(request.modules.values()))["node_name"] or host.lower()
+            request = request._replace(workloads=workloads_of_node(arguments["snapshot"]["workloads"], node))
         if request.modules:
             results.update(_audit_saved(request) if arguments["saves"] else self._audit_node(request, arguments, host))
         for name, source in sources.items():

@@ -155,6 +155,13 @@ options:
       - With O(api), read the Pods for their floating IPs even if no FelixConfiguration enables them.
     type: bool
     default: false
+  workloads:
+    description:
+      - Also keep the Pods, Namespaces, network policies and Calico's HostEndpoints for M(metal.nodenet.node_audit),
+        until Ansible ends. They are not part of the snapshot. Commands, variables and messages of Pods are not kept.
+      - A kind that cannot be read is not checked, and is no error. With O(api.kinds), only V(Pod) can be read.
+    type: bool
+    default: false
   audit:
     description:
       - The snapshot is only for tasks that change nothing. Empty input, lost services and overlaps are then listed in
@@ -237,6 +244,10 @@ EXAMPLES = r"""
 RETURN = r"""
 changes:
   description: Path of the temporary log of O(record_changes). Empty if nothing is recorded.
+  returned: success
+  type: str
+workloads:
+  description: Path of the temporary directory of O(workloads). Empty without that option.
   returned: success
   type: str
 source:

@@ -27,7 +27,8 @@ options:
     required: true
   cluster:
     description:
-      - The option C(file), C(objects) or C(api) of that task. Names and addresses of Pods are read from there.
+      - The option C(file), C(objects) or C(api) of that task. Pods are read from there, unless that task had
+        O(metal.nodenet.cluster_snapshot#module:workloads=true).
     type: dict
     default: {}
   hosts:

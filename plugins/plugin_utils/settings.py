@@ -121,7 +121,7 @@ def snapshot_options(variables: Variables) -> Options | None:
     if not source:
         return None
     values = {**source, "dest": f"{variables.get('fleet_dir')}/snapshots", "audit": variables.is_on("fleet_reads_only"),
-              "record_changes": variables.is_on("fleet_record_changes"),
+              "record_changes": variables.is_on("fleet_record_changes"), "workloads": variables.is_on("fleet_audit"),
               "floating_ips": _read(variables, "calico_nat_floating_ip_enabled", is_optional=True) or False}
     if variables.is_on("fleet_of_saves"):
         # A support bundle may lack objects. It must not become the state that the next apply is compared with.

@@ -41,7 +41,7 @@ def reduce_item(item: dict[str, Any]) -> dict[str, Any] | None:
     fields = KEPT_FIELDS.get(item["kind"])
     if fields is None or _is_ignored_pod(item) or (item["kind"] == "ConfigMap" and not is_proxy_config(item)):
         return None
-    return {key: _keep(item[key], part) for key, part in fields.items() if key in item}
+    return {key: keep_fields(item[key], part) for key, part in fields.items() if key in item}
 
 
 def compress_items(items: list[Any]) -> bytes:
@@ -94,12 +94,12 @@ def _text(value: Any) -> str:
     return value if isinstance(value, str) else short_repr(value)
 
 
-def _keep(value: Any, fields: Any) -> Any:
+def keep_fields(value: Any, fields: Any) -> Any:
     """Return the part of a value that ``fields`` names; see :data:`KEPT_FIELDS`."""
     if fields is True:
         return value
     if isinstance(fields, list):
-        return [_keep(item, fields[0]) for item in value] if isinstance(value, list) else value
+        return [keep_fields(item, fields[0]) for item in value] if isinstance(value, list) else value
     if not isinstance(value, dict):
         return value
-    return {key: _keep(value[key], part) for key, part in fields.items() if key in value}
+    return {key: keep_fields(value[key], part) for key, part in fields.items() if key in value}

@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.audit import M
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import Changes, LogEntry, entries_from_json
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison, earlier_runs_fact
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import WORKLOADS
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import LOCAL_SOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import PROXY_ANSWERS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
@@ -47,6 +48,8 @@ class AuditRequest(NamedTuple):
     states: Sequence[bytes] = ()
     #: Whether to return the state of the node.
     keep_state: bool = False
+    #: The ``Workloads`` of this node; None if they are unknown.
+    workloads: Sequence[Any] | None = None
 
     def comparisons(self) -> list[Comparison]:
         """Return what to compare. Raises ``ClusterFileError``."""
@@ -89,6 +92,8 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         if not params.saves and not request.states:
             earlier = read_earlier_runs(StateDir(request.modules[name]["state_dir"]), name)
             kernel.facts[earlier_runs_fact(name)] = earlier.params, sorted(earlier.explicit)
+    if request.workloads:
+        kernel.facts[WORKLOADS.key] = request.workloads
     changes = Changes(request.snapshot, request.entries(), request.problem)
     audits: list[ModuleAudit] = []
     for path, comparisons in by_source.items():
@@ -97,6 +102,8 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
             # A node compiles each import in each run, and does not need this one.
             from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
             nodes = [(open_saved or SavedState)(path)]
+        for node in nodes if request.workloads else ():
+            node.facts.setdefault(WORKLOADS.key, request.workloads)
         audits += audit(comparisons, list(map(Read, nodes, request.starts)), changes,
                         expects_changes=not request.states)
     differing = [audited for audited in audits if audited.result.changed]

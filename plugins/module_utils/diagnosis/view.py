@@ -12,6 +12,7 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import WORKLOADS, Workloads
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, frontends_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import ProxyMode
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE, is_of_service
@@ -114,6 +115,12 @@ class NodeView(ABC):
     @abstractmethod
     def is_own(self, table: str, chain: str) -> bool:
         """Return whether the audit compares a chain with kube-proxy's desired state."""
+
+    @cached_property
+    def workloads(self) -> Workloads:
+        """The pods of this node and their policies, as they were before the node was read. See ``Workloads.kinds``."""
+        workloads = self.state.read(WORKLOADS)
+        return workloads if workloads.node == self.node_name else Workloads()
 
     def is_changing(self, port: ServicePort) -> bool:
         """Return whether the service of a port has changed while the node was read."""

@@ -16,12 +16,13 @@ from typing import Any
 from urllib.parse import quote
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import object_identity
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items, reduce_item
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import MARKER_KIND
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import Collected, without_secrets
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts import COLLECTED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors, write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import kind_of, reduce_workload
 
 
 def keep_node(host: str, node: str, collected: Collected) -> None:
@@ -56,16 +57,14 @@ def _add(archive: tarfile.TarFile, name: str, data: bytes) -> None:
     archive.addfile(entry, io.BytesIO(data))
 
 
-def objects_to_collect(snapshot: Sequence[Any], names: Mapping[str, str], others: Iterable[Any]) -> Iterator[Any]:
-    """Yield the objects of a snapshot with what ``explain`` needs: ``names`` of pods, and the Pods among ``others``."""
+def objects_to_collect(snapshot: Sequence[Any], names: Mapping[str, str], others: Sequence[Any]) -> Iterator[Any]:
+    """Yield the objects of a snapshot, with ``names`` of pods and with the workloads among ``others``."""
+    markers = [item for item in others if item["kind"] == MARKER_KIND and item not in snapshot]
+    # These have all fields of a snapshot, too. So no Pod loses its floating IPs.
+    workloads = {object_identity(item): reduce_workload(item) for item in others if kind_of(item)}
     for item in snapshot:
         for endpoint in item.get("endpoints") or ():
             for address in names.keys() & (endpoint.get("addresses") or ()):
                 endpoint["targetRef"] = {"kind": "Pod", "name": names[address]}
-        yield without_secrets(item)
-    known = set(map(object_identity, snapshot))
-    for item in (one for one in others if one["kind"] == "Pod" and object_identity(one) not in known):
-        # An audit of the archive takes its Pods for all Pods, so none may lose its floating IPs.
-        yield reduce_item(item) or {"apiVersion": "v1", "kind": "Pod", **{
-            part: {key: value for key, value in (item.get(part) or {}).items() if key in KEPT_FIELDS["Pod"][part]
-                   and key != "annotations"} for part in ("metadata", "spec", "status")}}
+        yield workloads.pop(object_identity(item), None) or without_secrets(item)
+    yield from (*workloads.values(), *markers)

@@ -87,12 +87,13 @@ def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[
     return server, items
 
 
-def list_resource(server: str, pager: Pager, resource: Resource) -> Listing:
+def list_resource(server: str, pager: Pager, resource: Resource,
+                  reduce: Callable[[dict[str, Any]], Any] | None = None) -> Listing:
     """Return all objects of a resource. Raises ``ClusterFileError``, and :class:`Forbidden` without the permission."""
     def read(path: str) -> Listing:
         for _attempt in range(_ATTEMPTS):
             with suppress(ListExpired):
-                return pager.read(resource, path, _without_managed_fields)
+                return pager.read(resource, path, reduce or _without_managed_fields)
         raise ValueError(f"{path}: the list expired {_ATTEMPTS} times before it was complete (410). Increase page_size")
 
     try:

@@ -43,6 +43,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import 
     parse_documents,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import title
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import WORKLOAD_RESOURCES, kind_of
 
 #: Other programs have kinds with the same names, such as the Nodes of Longhorn.
 _API_GROUPS = {kind: {path.split("/")[2] if path.startswith("/apis/") else "" for path in found.paths}
@@ -146,7 +147,7 @@ def _load_member(member: Member, warnings: list[str]) -> list[Any] | None:
         warnings.append(f"{error}. The file is skipped")
         return None
     resource = _resource(title)
-    if not resource and (not any(meant_kind(one.decode()) for one in set(_kinds_in(data)))
+    if not resource and (not any(map(_is_read, set(_kinds_in(data))))
                          or (is_text and not _begins_like_objects(data))):
         return None
     try:
@@ -159,6 +160,10 @@ def _load_member(member: Member, warnings: list[str]) -> list[Any] | None:
                       **(one if isinstance(one, dict) else {"items": one})} for one in documents]
     parts = [part for one in documents for part in (one if isinstance(one, list) else [one]) if not _is_other(part)]
     return list_items(title, parts) if parts else None
+
+
+def _is_read(kind: bytes) -> bool:
+    return kind.decode() in WORKLOAD_RESOURCES or bool(meant_kind(kind.decode()))
 
 
 def _is_other(part: Any) -> bool:
@@ -180,7 +185,8 @@ def _merge(found: Iterable[tuple[str, Any]]) -> Iterator[Any]:
             yield item  # The modules report invalid objects.
             continue
         group = identity[0].rpartition("/")[0]
-        if identity[1] not in _API_GROUPS or (identity[0] and group not in _API_GROUPS[identity[1]]):
+        if not kind_of(item) and (
+                identity[1] not in _API_GROUPS or (identity[0] and group not in _API_GROUPS[identity[1]])):
             continue
         content = reduce_items([item])
         first_path, first_content = seen.setdefault(identity, (path, content))

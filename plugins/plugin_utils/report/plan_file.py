@@ -58,9 +58,9 @@ def is_planned_input(plan: Mapping[str, Any], snapshot: str) -> bool:
     if not planned or not snapshot:
         return not planned and not snapshot
     version = plan["snapshot"].get("format")
-    if version not in (1, 2):
+    if version not in (1, 2, 3):
         return bool(planned == sha256_of(snapshot))
-    items = without_markers(load_items(snapshot))
+    items = load_items(snapshot) if version == 3 else without_markers(load_items(snapshot))
     documents = version_1.cluster_snapshots(items) if version == 1 else [
-        {CLUSTER_SNAPSHOT.key: 2, "apiVersion": "v1", "kind": "List", "items": items}]
+        {CLUSTER_SNAPSHOT.key: version, "apiVersion": "v1", "kind": "List", "items": items}]
     return any(hashlib.sha256(compress_document(document)).hexdigest() == planned for document in documents)

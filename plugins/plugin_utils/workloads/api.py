@@ -1,0 +1,39 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads Pods, Namespaces and policies from the API. What cannot be read is a note, and no error."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterable, Mapping
+from contextlib import closing
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import Pager
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, list_resource
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import WORKLOAD_RESOURCES, reduce_workload
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import read_marker
+
+
+def read_workloads(api: Mapping[str, Any], kinds: Iterable[str], notes: list[str]) -> list[Any]:
+    """Return the reduced objects of these kinds with their markers. ``api``: the option of ``cluster_snapshot``."""
+    items: list[Any] = []
+    forbidden: dict[str, None] = {}
+    with connected(api) as new_transport, closing(new_transport()) as transport:
+        pager = Pager(transport, api["page_size"], api["timeout"])
+        for kind in kinds:
+            resource, start = WORKLOAD_RESOURCES[kind], time.time()
+            try:
+                listing = list_resource(transport.server, pager, resource, reduce_workload)
+                items += [*listing.items, read_marker(kind, start)] if listing.path else ()
+            except Forbidden:
+                forbidden[resource.paths[0].rpartition("/")[2]] = None
+            except ClusterFileError as error:
+                notes.append(f"objects of the kind {kind} are not checked: {error}")
+                transport.close()
+    if forbidden:
+        notes.append(f"not checked without the verb list for these resources of the API: {', '.join(forbidden)}")
+    return items
