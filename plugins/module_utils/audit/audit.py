@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison imp
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.window import Window
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import SUMMARY, Summary
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, WARNING, Code, Finding, text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import RULE_IN_FRONT
@@ -45,6 +46,8 @@ class ModuleAudit(NamedTuple):
     diagnosis: Sequence[Finding] = ()
     #: Set if the rules differ, and changes of a few services that were not known yet could be the only reason.
     unmatched: Unmatched | None = None
+    #: What the checks across nodes get.
+    summary: Summary | None = None
 
     @property
     def findings(self) -> list[Finding]:
@@ -66,12 +69,13 @@ class ModuleAudit(NamedTuple):
         if result.traffic and not result.traffic["complete"]:
             # The last note says so.
             notes = notes[:-1]
-        return ModuleAudit(self.module, RunResult(PlanSummary(notes=notes), timings=result.timings,
-                                                  detected=result.detected, warnings=result.warnings), self.diagnosis)
+        return self._replace(unmatched=None, result=RunResult(PlanSummary(notes=notes), timings=result.timings,
+                                                              detected=result.detected, warnings=result.warnings))
 
     def to_json(self) -> dict[str, Any]:
         """Return an entry of the result ``modules``."""
-        return {**self.result.to_json(self.findings), "warnings": list(map(text_of, self.result.warnings))}
+        return {**self.result.to_json(self.findings), "warnings": list(map(text_of, self.result.warnings)),
+                **({SUMMARY: self.summary} if self.summary else {})}
 
 
 def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Changes,
@@ -114,22 +118,25 @@ def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Change
         if incomplete := audit_incomplete(comparison, node):
             return ModuleAudit(name, *incomplete)
     window = None
+    summary: Summary = {}
     if changes and changes.entries:
         window = Window(snapshot, changes.entries, start)
         comparison = comparison._replace(with_traffic=not expects_changes)
         result, services = _compare(comparison, node, window)
         if len(reads) > 1 and not changes.problem:
             result = _without_unknown(comparison, result, reads, changes, window.incomplete)
-        diagnosis = comparison._replace(objects=window.with_lasting_endpoints()).diagnose(node, result, window.changing)
+        diagnosis = comparison._replace(objects=window.with_lasting_endpoints()).diagnose(
+            node, result, window.changing, summary=summary)
     else:
         result, services = comparison.compare(node)
-        diagnosis = comparison.diagnose(node, result, services=services)
+        diagnosis = comparison.diagnose(node, result, services=services, summary=summary)
     if changes and changes.problem and result.changed:
-        return ModuleAudit(name, _without_blame(result), diagnosis)
+        return ModuleAudit(name, _without_blame(result), diagnosis, summary=summary)
     if not (changes and expects_changes and services and result.changed):
-        return ModuleAudit(name, result, diagnosis)
+        return ModuleAudit(name, result, diagnosis, summary=summary)
     from ansible_collections.metal.nodenet.plugins.module_utils.audit.unmatched import find_unmatched
-    return ModuleAudit(name, result, diagnosis, find_unmatched(services, window or Window(snapshot, (), start)))
+    return ModuleAudit(name, result, diagnosis, find_unmatched(services, window or Window(snapshot, (), start)),
+                       summary)
 
 
 def _compare(comparison: Comparison, node: NodeState, window: Window) -> Compared:

@@ -20,6 +20,16 @@ PROXY_CONFIG_KEY = "config.conf"
 #: The kind of the items that say that another kind was read and has no objects; see ``kinds.py``.
 MARKER_KIND = "EmptyKind"
 
+#: The fields of an IPPool that rules depend on. The others are for the diagnosis.
+POOL_RULE_FIELDS = ("cidr", "natOutgoing", "allowedUses")
+#: What Calico and flannel publish about a node's part of the pod network.
+CALICO_PREFIX, FLANNEL_PREFIX = "projectcalico.org/", "flannel.alpha.coreos.com/"
+_NODE_ANNOTATIONS = (
+    *(CALICO_PREFIX + name for name in (
+        "IPv4Address", "IPv6Address", "IPv4IPIPTunnelAddr", "IPv4VXLANTunnelAddr", "IPv6VXLANTunnelAddr")),
+    *(FLANNEL_PREFIX + name for name in (
+        "backend-type", "backend-data", "backend-v6-data", "public-ip", "public-ipv6")))
+
 _TYPE = {"apiVersion": True, "kind": True}
 _FELIX_FIELDS = [parameter.field for parameter in PARAMETERS.values() if parameter.field]
 
@@ -42,17 +52,22 @@ KEPT_FIELDS: dict[str, Mapping[str, Any]] = {
     },
     "Node": {
         **_TYPE,
-        "metadata": {"name": True, "labels": True, "annotations": {
-            "projectcalico.org/IPv4Address": True, "projectcalico.org/IPv6Address": True}},
+        "metadata": {"name": True, "labels": True, "annotations": dict.fromkeys(_NODE_ANNOTATIONS, True)},
         "spec": {"podCIDR": True, "podCIDRs": True},
-        "status": {"addresses": True, "nodeInfo": {"kubeProxyVersion": True, "kubeletVersion": True}},
+        # Without the times of conditions, which change with each heartbeat.
+        "status": {"addresses": True, "nodeInfo": {"kubeProxyVersion": True, "kubeletVersion": True},
+                   "conditions": [{"type": True, "status": True}]},
     },
     "ServiceCIDR": {**_TYPE, "metadata": {"name": True}, "spec": {"cidrs": True}},
     # Only kube-system/kube-proxy.
     "ConfigMap": {**_TYPE, "metadata": {"name": True, "namespace": True}, "data": {PROXY_CONFIG_KEY: True}},
     "IPPool": {
-        **_TYPE, "metadata": {"name": True}, "spec": {"cidr": True, "natOutgoing": True, "allowedUses": True},
+        **_TYPE, "metadata": {"name": True},
+        "spec": dict.fromkeys((*POOL_RULE_FIELDS, "vxlanMode", "ipipMode", "blockSize", "disabled", "disableBGPExport"),
+                              True),
     },
+    # Which node has a block of a pool. Unlike an IPAMBlock, it does not change with each pod.
+    "BlockAffinity": {**_TYPE, "metadata": {"name": True}, "spec": {"cidr": True, "node": True, "state": True}},
     # The version of Calico, and whether it belongs to OpenStack.
     "ClusterInformation": {**_TYPE, "metadata": {"name": True}, "spec": {"calicoVersion": True, "clusterType": True}},
     "FelixConfiguration": {

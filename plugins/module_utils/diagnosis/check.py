@@ -10,6 +10,7 @@ from typing import Any, NamedTuple, Union
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Fact
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link
@@ -69,13 +70,15 @@ class Check(NamedTuple):
     needs: Sequence[Need] = ()
     #: Checks a node. It gets the mode of kube-proxy, or an empty text. ``explain`` calls it for each node on the path.
     of_node: Callable[[RunContext, str], Iterable[Finding]] | None = None
-    #: Checks all services of an address family, in an audit.
-    of_family: Callable[[NodeView], Iterable[Finding]] | None = None
+    #: Checks all services of an address family, in an audit. Facts go to the checks across nodes.
+    of_family: Callable[[NodeView], Iterable[Finding | Fact]] | None = None
     #: Checks one connection, for ``explain``.
     of_hop: Callable[[Hop], Iterable[Cause]] | None = None
     #: Tells whether there is anything to check in a family. If not, the parts are neither read nor missed.
     applies: Callable[[NodeView], bool] = lambda _view: True
     #: If True, an audit skips the check on a node that has no route to pods.
     needs_pod_routes: bool = True
+    #: If False, an audit also runs the check in a family that has pods, but no services or no service rules.
+    needs_services: bool = True
     #: A finding with one of these codes says more, so it replaces the findings of this check.
     replaced_by: Sequence[Code] = ()

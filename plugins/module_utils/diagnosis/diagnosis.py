@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.iptables_view import IptablesView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE, Fact, Summary
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView, pool_networks
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, merge_subjects
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
@@ -22,29 +23,36 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module im
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, reason_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 
 _VIEWS: dict[str, type[NodeView]] = {view.mode.name: view for view in (IptablesView, NftablesView, IpvsView)}
-_Result = TypeVar("_Result", Finding, Cause)
+_Result = TypeVar("_Result")
 
 
 def diagnose(found: Detection[ProxyParams], cluster: Cluster, context: RunContext,
-             changing: Collection[str]) -> list[Finding]:
+             changing: Collection[str], summary: Summary | None = None) -> list[Finding]:
     """Return the findings. Raises ``NetfilterError`` and ``ValueError`` for invalid input.
 
     ``found``: the options of ``kube_nat_chains``. ``changing``: the services that have changed during the audit.
+    ``summary`` receives the facts for the checks across nodes.
     """
     options = options_for(found.params, cluster, context)
     pools, mode = pool_networks(found.objects or ()), found.params.mode
     findings = node_findings(context, mode)
-    for family in (family for family in context.families() if cluster.ports[family]):
+    summary = {} if summary is None else summary
+    summary[NODE] = options.node_name
+    networks = [*pools, *(text for node in cluster.nodes.values() for text in node.pod_cidrs)]
+    for family in context.families():
+        if not cluster.ports[family] and not any((":" in text) == (family == IPV6) for text in networks):
+            continue
         try:
             view, notes = read_view(context, mode, family, cluster, options, pools, changing)
             findings += map(NOT_DIAGNOSED.finding, notes)
-            findings += _family_findings(view) if view.has_own_rules else ()
+            findings += _family_findings(view, summary)
         except NetfilterError as error:
             findings.append(NOT_DIAGNOSED.finding(f"{family}: {error}"))
     return list(merge_subjects(findings).values())
@@ -66,14 +74,24 @@ def node_findings(context: RunContext, mode: str = "") -> list[Finding]:
     return [finding for _check, finding in results]
 
 
-def _family_findings(view: NodeView) -> list[Finding]:
-    checks, findings = [check for check in CHECKS if check.of_family and check.applies(view)], []
+def _family_findings(view: NodeView, summary: Summary) -> list[Finding]:
+    has_services, findings = bool(view.cluster.ports[view.family]) and view.has_own_rules, []
+    checks = [check for check in CHECKS
+              if check.of_family and (has_services or not check.needs_services) and check.applies(view)]
     if view.rules.routing and not view.pod_routes:
         # Its CNI has not started, or the node is not meant to reach pods.
         checks = [check for check in checks if not check.needs_pod_routes]
-        findings = [NOT_DIAGNOSED.finding(f"delivery is not checked, because no {view.family} route leads to pods")]
-    results = list(_run(checks, view.state, view.family,
-                        lambda check: check.of_family(view) if check.of_family else (), Cause.finding))
+        if has_services:
+            findings = [NOT_DIAGNOSED.finding(f"delivery is not checked, because no {view.family} route leads to pods")]
+
+    def findings_of(check: Check) -> Iterator[Finding]:
+        for result in check.of_family(view) if check.of_family else ():
+            if isinstance(result, Fact):
+                result.add_to(summary, view.family)
+            else:
+                yield result
+
+    results = list(_run(checks, view.state, view.family, findings_of, Cause.finding))
     codes = {finding.code for _check, finding in results}
     return [finding for check, finding in results
             if not (check and any(code.name in codes for code in check.replaced_by))] + findings

@@ -13,7 +13,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import PROXY_CONFIG_KEY
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import (
+    POOL_RULE_FIELDS,
+    PROXY_CONFIG_KEY,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_NAME_LABEL
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import changed_fields
 
@@ -72,6 +75,8 @@ def _fields(item: Mapping[str, Any]) -> dict[str, Any]:
     fields = {key: item[key] for key in ("spec", "status", "data") if item.get(key)}
     with suppress(KeyError, TypeError, ValueError):
         fields["data"] = {PROXY_CONFIG_KEY: json.loads(item["data"][PROXY_CONFIG_KEY])}
+    if item["kind"] == "IPPool" and isinstance(fields.get("spec"), dict):
+        fields["spec"] = {key: value for key, value in fields["spec"].items() if key in POOL_RULE_FIELDS}
     if item["kind"] == "Service":
         # Other labels change with each release of an application, and affect no rule.
         labels = _mapping(item["metadata"].get("labels"))

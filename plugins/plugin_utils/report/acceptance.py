@@ -43,8 +43,9 @@ def without_ignored(audit: Audit, entries: Sequence[Any]) -> tuple[Audit, int]:
         patterns.setdefault(code, []).append(subject)
     kept = {one: _remaining(one, patterns.get(one.code, ()))
             for found in audit.hosts.values() for one in found.findings}
-    return Audit({host: found._replace(findings=tuple(filter(None, map(kept.get, found.findings))))
-                  for host, found in audit.hosts.items()}), len({cause_key(one) for one in kept if kept[one] != one})
+    hosts = {host: found._replace(findings=tuple(filter(None, map(kept.get, found.findings))))
+             for host, found in audit.hosts.items()}
+    return audit._replace(hosts=hosts), len({cause_key(one) for one in kept if kept[one] != one})
 
 
 def _read(entry: Any, name: str) -> tuple[str, str]:

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RUN_FAILED
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     BROKEN,
     DIFFERS,
@@ -32,6 +33,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     verdict_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.across.all_checks import findings_across
 from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ModuleResult, read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
@@ -75,6 +77,8 @@ class Audit(NamedTuple):
     """The findings of all hosts."""
 
     hosts: Mapping[str, Verdict]
+    #: By host, for those that have returned one.
+    summaries: Mapping[str, Summary] = {}
 
     @property
     def groups(self) -> dict[Verdict, list[str]]:
@@ -132,7 +136,20 @@ class Audit(NamedTuple):
 
 def read_audit(results: Path, hosts: Iterable[str], errors: Mapping[str, str], now: datetime) -> Audit:
     """Read the results ``<results>/<host>/<module>.json`` of all hosts. Raises ``ReportError``."""
-    return Audit({host: _verdict(read_host(results / host, now), errors.get(host, "")) for host in hosts})
+    verdicts: dict[str, Verdict] = {}
+    summaries: dict[str, Summary] = {}
+    for host in hosts:
+        modules = read_host(results / host, now)
+        verdicts[host] = _verdict(modules, errors.get(host, ""))
+        summaries.update((host, module.summary) for module in modules if module.summary)
+    return with_findings(Audit(verdicts, summaries), findings_across(summaries))
+
+
+def with_findings(audit: Audit, by_host: Mapping[str, Iterable[Finding]]) -> Audit:
+    """Return an audit with further findings."""
+    return audit._replace(hosts={**audit.hosts, **{
+        host: audit.hosts[host]._replace(findings=in_order(dict.fromkeys([*audit.hosts[host].findings, *findings])))
+        for host, findings in by_host.items()}})
 
 
 def _verdict(modules: Sequence[ModuleResult], error: str) -> Verdict:

@@ -9,14 +9,33 @@ import hashlib
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
-from typing import Any
+from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack, unpack
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, cause_key
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, format_summary, in_order
+from ansible_collections.metal.nodenet.plugins.plugin_utils.across.all_checks import findings_across
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import (
+    Audit,
+    Verdict,
+    format_summary,
+    in_order,
+    with_findings,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NO_RESULT
+
+
+class _Report(NamedTuple):
+    """A partial result."""
+
+    created: str
+    source: str
+    #: Without the findings of checks across nodes, because a merge repeats these with all nodes.
+    audit: Audit
+    #: By host, the codes of such findings that the run has ignored.
+    ignored: Mapping[str, set[str]]
 
 
 def audit_data(audit: Audit, about: Mapping[str, str]) -> dict[str, Any]:
@@ -24,7 +43,8 @@ def audit_data(audit: Audit, about: Mapping[str, str]) -> dict[str, Any]:
     return AUDIT_REPORT.stamp({
         **about, "counts": audit.counts,
         "nodes": {host: {"verdict": one.verdict, "kube_proxy": one.version} for host, one in audit.hosts.items()},
-        "findings": [{**one.to_json(), "nodes": hosts} for one, hosts in audit.findings.items()]})
+        "findings": [{**one.to_json(), "nodes": hosts} for one, hosts in audit.findings.items()],
+        "summaries": dict(audit.summaries)})
 
 
 def slice_stats(audit: Audit, data: Mapping[str, Any]) -> dict[str, Any]:
@@ -45,24 +65,39 @@ def merge_audits(parts: Sequence[Any], hosts: Iterable[str]) -> tuple[Audit, dic
     """
     missing = Verdict("", (NO_RESULT.finding("missing: no partial result has this node"),))
     merged = dict.fromkeys(hosts, missing)
-    reports = sorted((_read(part, index) for index, part in enumerate(parts)), key=lambda one: one[0])
-    for _created, _source, verdicts in reports:
-        merged.update(verdicts)
-    return Audit(merged), {"source": ", ".join(dict.fromkeys(one[1] for one in reports)),
-                           "snapshot": ", ".join(f"{len(one[2])} nodes at {one[0]}" for one in reports)}
+    summaries: dict[str, Summary] = {}
+    ignored: dict[str, set[str]] = {}
+    reports = sorted((_read(part, index) for index, part in enumerate(parts)), key=lambda report: report.created)
+    for report in reports:
+        for host, verdict in report.audit.hosts.items():
+            merged[host], ignored[host] = verdict, report.ignored.get(host, set())
+            summaries.pop(host, None)
+        summaries.update(report.audit.summaries)
+    across = {host: [finding for finding in findings if finding.code not in ignored[host]]
+              for host, findings in findings_across(summaries).items()}
+    return with_findings(Audit(merged, summaries), across), {
+        "source": ", ".join(dict.fromkeys(report.source for report in reports)),
+        "snapshot": ", ".join(f"{len(report.audit.hosts)} nodes at {report.created}" for report in reports)}
 
 
-def _read(part: Any, index: int) -> tuple[str, str, dict[str, Verdict]]:
-    """Return time, source and hosts of a partial result."""
+def _read(part: Any, index: int) -> _Report:
     name = part if isinstance(part, str) else f"merge[{index}]"
     try:
         data = AUDIT_REPORT.read(json.loads(Path(part).expanduser().read_bytes()) if isinstance(part, str)
                                  else unpack(part["report"]), name)
         findings: dict[str, list[Finding]] = {host: [] for host in data["nodes"]}
-        for one in data["findings"]:
-            for host in one["nodes"]:
-                findings[host].append(Finding.from_json(one))
-        return str(data["created"]), str(data["source"]), {
-            host: Verdict(str(one["kube_proxy"]), in_order(findings[host])) for host, one in data["nodes"].items()}
+        for entry in data["findings"]:
+            finding = Finding.from_json(entry)
+            for host in entry["nodes"]:
+                findings[host].append(finding)
+        summaries = {host: dict(data["summaries"][host]) for host in findings if host in data["summaries"]}
+        ignored = {}
+        for host, across in findings_across(summaries).items():
+            causes = set(map(cause_key, across))
+            ignored[host] = {cause.code for cause in causes} - {finding.code for finding in findings[host]}
+            findings[host] = [finding for finding in findings[host] if cause_key(finding) not in causes]
+        verdicts = {host: Verdict(str(node["kube_proxy"]), in_order(findings[host]))
+                    for host, node in data["nodes"].items()}
+        return _Report(str(data["created"]), str(data["source"]), Audit(verdicts, summaries), ignored)
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise StateError(f"{name} is not a result of metal.nodenet.verify: {error!r}") from None

@@ -16,6 +16,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import SUMMARY, Summary
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
@@ -70,6 +71,8 @@ class ModuleResult:
     review: Mapping[str, Any] = field(default_factory=dict)
     #: The field ``option_changes`` of the result.
     option_changes: Sequence[Mapping[str, Any]] = ()
+    #: What an audit returns for the checks across nodes.
+    summary: Summary = field(default_factory=dict)
 
     def changed_names(self) -> dict[str, list[str]]:
         """Return the changed chains and sets by diff header, such as ``ipv4 nat``, or why they are left out."""
@@ -252,7 +255,7 @@ def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> Modul
         error=error_of(result), findings=_findings(name, result, now), is_unreachable=bool(result.get("unreachable")),
         version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
         traffic=result.get("traffic"), review=result.get("review") or {},
-        option_changes=result.get("option_changes") or ())
+        option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {})
 
 
 def _sort_groups(groups: Iterable[Group]) -> list[Group]:

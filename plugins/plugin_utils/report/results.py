@@ -14,6 +14,7 @@ from typing import Any
 
 import ansible.constants as C
 from ansible.errors import AnsibleActionFail
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import SUMMARY
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import ERROR, NOTE, Code
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
@@ -65,7 +66,7 @@ class Recorder:
 
 def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of a module or of an audit without what only reports need."""
-    public = {key: value for key, value in result.items() if key != DIFF_INDEX}
+    public = {key: value for key, value in result.items() if key not in (DIFF_INDEX, SUMMARY)}
     if "modules" in public:
         public["modules"] = {name: without_index(fields) for name, fields in public["modules"].items()}
     return public

@@ -1,0 +1,28 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The few facts that a node returns with its audit, for the checks across nodes in ``plugin_utils/across``."""
+
+from __future__ import annotations
+
+from typing import Any, NamedTuple
+
+#: The key of a node's summary in the result of a module. Only reports read it.
+SUMMARY = "summary"
+#: The key of a summary that has the name of the Node.
+NODE = "node"
+#: The name of the Node, and for each topic the values of its :class:`Fact` by address family.
+Summary = dict[str, Any]
+
+
+class Fact(NamedTuple):
+    """One part of a summary. A check yields it beside its findings."""
+
+    #: ``verify.json`` stores the value under this name. A value of another form needs a new name.
+    topic: str
+    #: What JSON can hold, usually a named tuple. Its size must not grow with the cluster.
+    value: Any
+
+    def add_to(self, summary: Summary, family: str = "") -> None:
+        """Add the fact to a summary. ``family``: empty if it concerns the whole node."""
+        summary.setdefault(self.topic, {})[family] = self.value

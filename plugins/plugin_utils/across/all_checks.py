@@ -1,0 +1,34 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The checks across nodes, and the function that runs them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, merge_subjects
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import reason_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.across.check import AcrossCheck, Summaries
+
+CHECKS: tuple[AcrossCheck, ...] = (
+)
+
+
+def findings_across(by_host: Mapping[str, Summary]) -> dict[str, list[Finding]]:
+    """Return the findings of all checks, by the host that they belong to."""
+    summaries = Summaries(by_host)
+    findings: dict[str, list[Finding]] = {}
+    for check in CHECKS:
+        try:
+            for node, finding in check.run(summaries):
+                if node in summaries.hosts:
+                    findings.setdefault(summaries.hosts[node], []).append(finding)
+        except Exception as error:
+            # A defect of one check must not hide the outage that another one finds.
+            note = NOT_DIAGNOSED.finding(f"{check.subject} could not be compared between the nodes: {reason_of(error)}")
+            for host in summaries.hosts.values():
+                findings.setdefault(host, []).append(note)
+    return {host: list(merge_subjects(of_host).values()) for host, of_host in findings.items()}
