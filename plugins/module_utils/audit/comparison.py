@@ -26,6 +26,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import OTHER_PROXY
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     INFO,
     WARNING,
@@ -106,10 +107,10 @@ class Comparison(NamedTuple):
         return self.module.has_services and self.params.state == "present"
 
     def diagnose(self, node: NodeState, result: RunResult, changing: Collection[str] = (),
-                 services: ServiceComparison | None = None) -> list[Finding]:
+                 services: ServiceComparison | None = None, summary: Summary | None = None) -> list[Finding]:
         """Return whether services work on the node, if ``result`` is one of a comparison with kube-proxy's rules.
 
-        ``services``: that comparison, if it has already read the same objects.
+        ``services``: that comparison, if it has already read the same objects. ``summary`` receives the node's facts.
         """
         if not self._has_services or result.error or result.not_compared:
             return []
@@ -117,7 +118,7 @@ class Comparison(NamedTuple):
         try:
             detection = services.detection if services else self.detect(context)
             cluster = services.clusters[IPV4] if services else cluster_for(detection.params, detection.objects, [])
-            return diagnose(detection, cluster, context, changing)
+            return diagnose(detection, cluster, context, changing, summary)
         except (NetfilterError, ValueError) as error:
             return [NOT_DIAGNOSED.finding(str(error))]
 
