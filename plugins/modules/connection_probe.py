@@ -21,13 +21,11 @@ extends_documentation_fragment:
   - ansible.builtin.action_common_attributes
 options:
   destination:
-    description: The address to connect to.
+    description: The address to connect to. Required, as is O(port).
     type: str
-    required: true
   port:
     description: The port to connect to.
     type: int
-    required: true
   protocol:
     description: The protocol.
     type: str
@@ -40,6 +38,11 @@ options:
     description: Seconds to wait for a reply.
     type: int
     default: 3
+  request:
+    description:
+      - The connections of the playbooks C(metal.nodenet.verify) and C(metal.nodenet.explain), instead of the other
+        options. Do not set it in a task.
+    type: str
 attributes:
   check_mode:
     support: full
@@ -83,7 +86,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module 
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(argument_spec=ProbeOptions.argument_spec(), supports_check_mode=True)
+    module = AnsibleModule(argument_spec=ProbeOptions.argument_spec(), supports_check_mode=True,
+                           required_one_of=[("destination", "request")], required_together=[("destination", "port")])
     exit_with(module, lambda: probe_connection(ProbeOptions.from_params(module.params)))
 
 

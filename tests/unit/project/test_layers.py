@@ -17,7 +17,7 @@ _INSIDE = _PACKAGE + "module_utils."
 _LAYERS = (
     ("commands",),
     ("agent",),
-    ("audit",),
+    ("audit", "probes"),
     ("diagnosis",),
     ("kube_proxy", "felix"),
     ("cluster",),

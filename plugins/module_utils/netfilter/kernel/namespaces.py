@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Opens a socket in the network namespace of a pod, without the help of a container runtime."""
+"""Runs code in the network namespaces of pods, without the help of a container runtime."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ import glob
 import os
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from typing import TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import NETLINK_ROUTE, attributes
 
@@ -22,29 +22,49 @@ _CLONE_NEWNET = 0x40000000
 _RTM_NEWNSID, _RTM_GETNSID, _NLM_F_REQUEST, _NETNSA_NSID, _NETNSA_FD = 88, 90, 1, 1, 3
 #: The header of netlink with an empty ``rtgenmsg``, and an attribute with a number.
 _HEADER, _NUMBER = struct.Struct("=IHH12x"), struct.Struct("=HHi")
+_Result = TypeVar("_Result")
 
 
-def socket_at(address: str, family: int, kind: int) -> socket.socket:
-    """Return a socket in the namespace that has this address: the node's, or one with a link to it.
+def run_in(namespace: int, action: Callable[[], _Result]) -> _Result:
+    """Return what an action returns in the network namespace with this file descriptor. Raises ``OSError``."""
+    def enter_and_run() -> _Result:
+        _enter(namespace)
+        return action()
 
-    Raises ``NetfilterError`` and ``OSError``.
-    """
-    if address in local_addresses():
-        return socket.socket(family, kind)
     # Only the new thread changes its namespace. A socket stays in the namespace in which it was created.
-    with open("/proc/thread-self/ns/net", "rb") as node, ThreadPoolExecutor(1) as thread:
-        return thread.submit(_pod_socket, node.fileno(), address, family, kind).result()
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(enter_and_run).result()
 
 
-def _pod_socket(node: int, address: str, family: int, kind: int) -> socket.socket:
-    libc = ctypes.CDLL(None, use_errno=True)
-    problem = ""
-    for namespace in _namespaces():
-        if libc.setns(namespace, _CLONE_NEWNET):
-            problem = f". A namespace could not be entered: {os.strerror(ctypes.get_errno())}"
-        elif address in local_addresses() and _has_link_to(node):
-            return socket.socket(family, kind)
-    raise NetfilterError(f"source: no network namespace on this node has the address {address}{problem}")
+def in_pods(is_wanted: Callable[[str], bool], action: Callable[[int, list[str]], _Result]) -> list[_Result]:
+    """Run an action in each namespace that has a link to this one and a wanted address, and return the results.
+
+    The action gets a file descriptor of the namespace, which is closed afterwards, and its wanted addresses.
+    Raises ``NetfilterError`` and ``OSError``, also if namespaces exist but none can be entered.
+    """
+    def visit_all(node: int) -> list[_Result]:
+        results, errors, entered = [], [], False
+        for namespace in _namespaces():
+            try:
+                _enter(namespace)
+            except OSError as error:
+                errors.append(error)
+                continue
+            entered = True
+            addresses = list(filter(is_wanted, local_addresses()))
+            if addresses and not os.path.sameopenfile(namespace, node) and _has_link_to(node):
+                results.append(action(namespace, addresses))
+        if errors and not entered:
+            raise errors[0]
+        return results
+
+    with open("/proc/thread-self/ns/net", "rb") as own, ThreadPoolExecutor(1) as thread:
+        return thread.submit(visit_all, own.fileno()).result()
+
+
+def _enter(namespace: int) -> None:
+    if ctypes.CDLL(None, use_errno=True).setns(namespace, _CLONE_NEWNET):
+        raise OSError(ctypes.get_errno(), f"a network namespace cannot be entered: {os.strerror(ctypes.get_errno())}")
 
 
 def _namespaces() -> Iterator[int]:

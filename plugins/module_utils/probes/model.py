@@ -1,0 +1,157 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the controller asks a node to send or to check, and what the node returns."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+
+#: ``DNS`` is UDP with a query. ``ECHO`` is ICMP, and has no port.
+TCP, UDP, DNS, ECHO = "tcp", "udp", "dns", "echo"
+
+#: Outcomes of an attempt that prove the path. ``REFUSED``: the destination has sent a TCP reset.
+ANSWERED, REFUSED, SERVER_FAILURE = "answered", "refused", "server failure"
+ARRIVED = (ANSWERED, REFUSED, SERVER_FAILURE)
+#: Outcomes that are failures. ``REJECTED``: by an ICMP error, or by the source's own kernel.
+NO_REPLY, REJECTED = "no reply", "rejected"
+LOST = (NO_REPLY, REJECTED)
+#: Outcomes that prove nothing: a sidecar has accepted the connection, or a UDP server may ignore the datagram.
+INTERCEPTED, IGNORED = "intercepted", "ignored"
+
+#: What a node expects of a connection. ``DENIED``: by a network policy. ``OPEN``: the node cannot tell.
+PASSES, DENIED, STOPPED, DIVERTED, OPEN = "passes", "denied", "stopped", "diverted", "open"
+
+#: Outcomes of full-sized packets. ``REDUCED``: "packet too big" came back, and the size that it named passes.
+FITS, REDUCED, VANISHED, NO_ECHO = "fits", "reduced", "vanished", "no echo"
+
+
+def family_of(address: str) -> str:
+    """Return the family of an address or a network."""
+    return IPV6 if ":" in address else IPV4
+
+
+class Connection(NamedTuple):
+    """The two ends of a connection."""
+
+    #: Empty for any pod of the node.
+    source: str
+    address: str
+    port: int
+    protocol: str = TCP
+
+    @property
+    def target(self) -> str:
+        """The address with the port."""
+        host = f"[{self.address}]" if ":" in self.address else self.address
+        return f"{host}:{self.port}" if self.port else self.address
+
+    @property
+    def echo(self) -> Connection:
+        """The echo requests between the same addresses."""
+        return self._replace(port=0, protocol=ECHO)
+
+
+class Attempt(NamedTuple):
+    """One connection that was tried."""
+
+    connection: Connection
+    outcome: str
+    #: For people.
+    detail: str
+    #: The size in bytes of the largest packet that this TCP connection would send; otherwise 0.
+    tcp_bytes: int = 0
+
+
+class Sizes(NamedTuple):
+    """What echo requests tell about large packets. Sizes are in bytes, with the IP header."""
+
+    outcome: str
+    #: The MTU of the source.
+    mtu: int = 0
+    #: The largest size that was answered.
+    largest: int = 0
+
+
+class Prediction(NamedTuple):
+    """What the rules and routes of one node do with a connection."""
+
+    connection: Connection
+    outcome: str
+    #: For people; empty if it passes.
+    reason: str = ""
+    #: The source address with which the request leaves the node.
+    seen_source: str = ""
+
+
+class Trial(NamedTuple):
+    """Connections that are tried one after the other, until one arrives. The trials of a node run at the same time."""
+
+    #: Such as the node that they lead to.
+    name: str
+    connections: Sequence[Connection]
+    #: Whether to send full-sized packets, too.
+    with_sizes: bool = False
+
+
+class TrialResult(NamedTuple):
+    """The result of a trial. Sizes belong to the last attempt."""
+
+    attempts: Sequence[Attempt]
+    predictions: Sequence[Prediction] = ()
+    sizes: Sizes | None = None
+    #: Why nothing could be tried.
+    problem: str = ""
+
+    @classmethod
+    def from_json(cls, values: Sequence[Any]) -> TrialResult:
+        """Convert the result as JSON has it."""
+        attempts, predictions, sizes, problem = values
+        return cls([Attempt(Connection(*connection), *rest) for connection, *rest in attempts],
+                   _predictions(predictions), sizes and Sizes(*sizes), problem)
+
+
+class ProbeRequest(NamedTuple):
+    """What one node has to do. Its size does not grow with the cluster."""
+
+    trials: Sequence[Trial] = ()
+    #: Connections from other nodes to pods of this one. They are traced, and the node itself tries each destination.
+    incoming: Sequence[Connection] = ()
+    #: A namespace with an address in these networks is a pod of the node. Without them, all sources are given, and
+    #: nothing is traced.
+    pod_networks: Sequence[str] = ()
+    #: Seconds to wait for a reply.
+    seconds: float = 3
+
+    @classmethod
+    def from_json(cls, values: Sequence[Any]) -> ProbeRequest:
+        """Convert the request as JSON has it."""
+        trials, incoming, pod_networks, seconds = values
+        return cls([Trial(name, _connections(connections), with_sizes) for name, connections, with_sizes in trials],
+                   _connections(incoming), pod_networks, seconds)
+
+
+class ProbeResponse(NamedTuple):
+    """What a node returns, in the order of the request."""
+
+    trials: Sequence[TrialResult] = ()
+    incoming: Sequence[Prediction] = ()
+    #: The targets of ``incoming`` that do not answer their own node.
+    dead: Sequence[str] = ()
+
+    @classmethod
+    def from_json(cls, values: Sequence[Any]) -> ProbeResponse:
+        """Convert the response as JSON has it."""
+        trials, incoming, dead = values
+        return cls(list(map(TrialResult.from_json, trials)), _predictions(incoming), dead)
+
+
+def _connections(values: Sequence[Any]) -> list[Connection]:
+    return [Connection(*connection) for connection in values]
+
+
+def _predictions(values: Sequence[Any]) -> list[Prediction]:
+    return [Prediction(Connection(*connection), *rest) for connection, *rest in values]

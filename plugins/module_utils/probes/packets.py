@@ -1,0 +1,115 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Opens one connection in the network namespace of the calling thread."""
+
+from __future__ import annotations
+
+import errno
+import ipaddress
+import os
+import socket
+import struct
+from contextlib import suppress
+
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
+    ANSWERED,
+    DNS,
+    IGNORED,
+    INTERCEPTED,
+    NO_REPLY,
+    REFUSED,
+    REJECTED,
+    SERVER_FAILURE,
+    TCP,
+    UDP,
+    Attempt,
+    Connection,
+)
+
+#: Level and name of the options IP_RECVERR and IPV6_RECVERR.
+_RECEIVE_ERRORS = {socket.AF_INET: (socket.IPPROTO_IP, 11), socket.AF_INET6: (socket.IPPROTO_IPV6, 25)}
+#: Where the sender's address is in a ``sock_extended_err`` with the socket address that follows it.
+_SENDER = {socket.AF_INET: slice(20, 24), socket.AF_INET6: slice(24, 40)}
+_FROM_ICMP = (2, 3)
+_IP_HEADER = {socket.AF_INET: 20, socket.AF_INET6: 40}
+_TCP_HEADER, _TIMESTAMPS = 20, 12
+_PTR, _INTERNET, _SERVFAIL = 12, 1, 2
+
+
+def open_socket(connection: Connection, kind: int, protocol: int = 0) -> socket.socket:
+    """Return a socket that has the source address, if there is one. Raises ``OSError``."""
+    client = socket.socket(socket.AF_INET6 if ":" in connection.address else socket.AF_INET, kind, protocol)
+    try:
+        if connection.source:
+            client.bind((connection.source, 0))
+    except OSError:
+        client.close()
+        raise
+    return client
+
+
+def attempt(connection: Connection, seconds: float, in_pod: bool) -> Attempt:
+    """Make a TCP handshake without data, or send one datagram. Raises ``OSError`` if there is no socket for it."""
+    with open_socket(connection, socket.SOCK_STREAM if connection.protocol == TCP else socket.SOCK_DGRAM) as client:
+        client.setsockopt(*_RECEIVE_ERRORS[client.family], 1)
+        client.settimeout(seconds)
+        try:
+            client.connect((connection.address, connection.port))
+            if connection.protocol != TCP:
+                return _exchange(client, connection)
+        except OSError as error:
+            if not error.strerror:
+                return Attempt(connection, IGNORED if connection.protocol == UDP else NO_REPLY,
+                               f"no reply in {seconds:g} s")
+            sender = _icmp_sender(client)
+            is_reset = error.errno == errno.ECONNREFUSED and connection.protocol == TCP and not sender
+            return Attempt(connection, REFUSED if is_reset else REJECTED,
+                           error.strerror.lower() + (f" (ICMP from {sender})" if sender else ""))
+        if in_pod and connection.address != connection.source and _ends_here(client):
+            return Attempt(connection, INTERCEPTED, "accepted by a proxy in the source pod")
+        return Attempt(connection, ANSWERED, "connected", _largest_packet(client))
+
+
+def _exchange(client: socket.socket, connection: Connection) -> Attempt:
+    query = _dns_query(connection.address) if connection.protocol == DNS else b""
+    client.send(query or b"\n")
+    reply = client.recv(512)
+    if query and reply[:2] == query[:2] and len(reply) > 3 and reply[3] & 0xF == _SERVFAIL:
+        return Attempt(connection, SERVER_FAILURE, "got the reply SERVFAIL")
+    return Attempt(connection, ANSWERED, "got a reply")
+
+
+def _dns_query(server: str) -> bytes:
+    """Return a query for the name of the server's own address. A cluster's DNS knows it, whatever its domain is."""
+    labels = ipaddress.ip_address(server).reverse_pointer.encode().split(b".")
+    name = b"".join(bytes([len(label)]) + label for label in labels)
+    return os.urandom(2) + struct.pack("!5H", 0, 1, 0, 0, 0) + name + struct.pack("!BHH", 0, _PTR, _INTERNET)
+
+
+def _icmp_sender(client: socket.socket) -> str:
+    """Return who has sent an ICMP error about the connection; empty if nobody has."""
+    client.setblocking(False)
+    with suppress(OSError):
+        for _level, _kind, error in client.recvmsg(1, 512, socket.MSG_ERRQUEUE)[1]:
+            if error[4] in _FROM_ICMP:
+                return socket.inet_ntop(client.family, error[_SENDER[client.family]])
+    return ""
+
+
+def _ends_here(client: socket.socket) -> bool:
+    """Return whether the other end of a TCP connection is a socket of the same namespace."""
+    address, port = client.getsockname()[:2]
+    words = (word for word, in struct.iter_unpack("=I", socket.inet_pton(client.family, address)))
+    own_end = "".join(f"{word:08X}" for word in words) + f":{port:04X}"
+    for name in ("tcp", "tcp6"):
+        with suppress(OSError), open(f"/proc/thread-self/net/{name}", encoding="ascii") as table:
+            if any(line.split()[2].endswith(own_end) for line in table if own_end in line):
+                return True
+    return False
+
+
+def _largest_packet(client: socket.socket) -> int:
+    has_timestamps = client.getsockopt(socket.IPPROTO_TCP, socket.TCP_INFO, 8)[5] & 1
+    return (client.getsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG) + _IP_HEADER[client.family] + _TCP_HEADER
+            + (_TIMESTAMPS if has_timestamps else 0))

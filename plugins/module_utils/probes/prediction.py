@@ -1,0 +1,106 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Tells what this node does with a connection, so that a failure that somebody has intended raises no alarm."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from threading import Lock
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import read_all_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import NETWORK_POLICY, judge
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
+    DENIED,
+    DIVERTED,
+    ECHO,
+    OPEN,
+    PASSES,
+    STOPPED,
+    TCP,
+    UDP,
+    Connection,
+    Prediction,
+    family_of,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
+    Exchange,
+    connect,
+    with_interfaces,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import only, single
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
+    CLIENT_PORTS,
+    address_number,
+    network_ranges,
+    protocol_number,
+)
+
+#: Interfaces of programs that enforce network policies where no trace sees them.
+_HIDDEN_POLICIES = {"cilium_host": "Cilium", "bpfin.cali": "Calico's eBPF dataplane", "ovs-system": "Open vSwitch",
+                    "antrea-gw0": "Antrea", "ovn-k8s-mp0": "OVN-Kubernetes", "ovn0": "Kube-OVN"}
+#: The beginning of the interfaces of pods of Amazon's CNI, whose policies are eBPF programs.
+_AMAZON = "eni"
+
+
+class Predictor:
+    """Traces connections through a node. It reads the rules when they are first needed. Threads can share it."""
+
+    def __init__(self, node: NodeState) -> None:
+        self._node, self._lock = node, Lock()
+        self._rules: dict[str, tuple[RuleSet, list[str]]] = {}
+
+    def predict(self, connection: Connection) -> Prediction:
+        """Return what happens to request and reply."""
+        family = family_of(connection.address)
+        with self._lock:
+            try:
+                if family not in self._rules:
+                    rules, notes = read_all_rules(self._node, family)
+                    self._rules[family] = rules, [*notes, *self._hidden_policies()]
+                rules, unknown = self._rules[family]
+                packets, from_node = with_interfaces(rules, _first_packets(connection))
+                return _prediction(connection, connect(rules, Branch(packets), from_node), rules, unknown)
+            except NetfilterError as error:
+                return Prediction(connection, OPEN, f"the rules could not be evaluated: {error}", connection.source)
+
+    def _hidden_policies(self) -> list[str]:
+        interfaces = self._node.interfaces()
+        programs = [program for interface, program in _HIDDEN_POLICIES.items() if interface in interfaces]
+        if any(name.startswith(_AMAZON) for name in interfaces):
+            programs.append("Amazon's CNI")
+        return [f"the network policies of {program} are not evaluated" for program in programs]
+
+
+def _first_packets(connection: Connection) -> Packets:
+    ends = network_ranges(connection.source), network_ranges(connection.address)
+    if connection.protocol == ECHO:
+        protocol, request = ("icmpv6", 128) if ":" in connection.address else ("icmp", 8)
+        return Packets(*ends, single(protocol_number(protocol)), icmp_type=single(256 * request), state=NEW)
+    return Packets(*ends, single(protocol_number(TCP if connection.protocol == TCP else UDP)), CLIENT_PORTS,
+                   single(connection.port), state=NEW)
+
+
+def _prediction(connection: Connection, exchanges: Sequence[Exchange], rules: RuleSet,
+                unknown: Sequence[str]) -> Prediction:
+    causes = [cause for cause in map(judge, exchanges) if cause]
+    leaving = [exchange.request.branch.packets for exchange in exchanges]
+    if causes and len(causes) == len(exchanges) and all(cause.outcome == FAILS for cause in causes):
+        policy = next((cause for cause in causes if cause.code == NETWORK_POLICY), None)
+        return Prediction(connection, DENIED if policy else STOPPED, (policy or causes[0]).evidence, connection.source)
+    doubts = [*(f"some {cause.evidence}" if cause.outcome == FAILS else cause.evidence for cause in causes), *unknown]
+    sources = {packets.source for packets in leaving}
+    source = only(sources.pop()) if len(sources) == 1 else None
+    if source is None:
+        doubts.append("the source address after the node's NAT is not known")
+    if connection.protocol == TCP and any(
+            packets.destination != single(address_number(connection.address)) for packets in leaving):
+        # Whatever answers, it is not the endpoint.
+        return Prediction(connection, DIVERTED, "a rule diverts the requests to another address", connection.source)
+    return Prediction(connection, OPEN if doubts else PASSES, doubts[0] if doubts else "",
+                      connection.source if source is None else rules.address_text(source))

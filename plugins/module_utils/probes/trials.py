@@ -1,0 +1,148 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Carries out the request of the controller on a node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from functools import partial
+from itertools import islice
+
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
+    ARRIVED,
+    DENIED,
+    DIVERTED,
+    ECHO,
+    INTERCEPTED,
+    LOST,
+    OPEN,
+    PASSES,
+    Attempt,
+    Connection,
+    Prediction,
+    ProbeRequest,
+    ProbeResponse,
+    Sizes,
+    Trial,
+    TrialResult,
+    family_of,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.packets import attempt
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.pods import Source, find_pods, find_sources
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.prediction import Predictor
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.sizes import try_sizes
+
+#: The limits of one trial: connections that are opened, that are traced, and that are returned as alternatives.
+MOST_ATTEMPTS, _MOST_TRACED, _MOST_ALTERNATIVES = 3, 48, 12
+_THREADS = 32
+NO_POD = "the node has no pod to connect from"
+
+
+def run_request(request: ProbeRequest) -> ProbeResponse:
+    """Return what has happened. Raises ``NetfilterError``."""
+    predictor = Predictor(KernelState(read_only=True))
+    with ExitStack() as cleanup, ThreadPoolExecutor(_THREADS) as threads:
+        if not request.pod_networks and not request.incoming:
+            given = {connection.source for trial in request.trials for connection in trial.connections}
+            sources = {source.address: source for source in find_sources(sorted(given), cleanup)}
+            return ProbeResponse(list(threads.map(partial(_run_given, sources, request.seconds), request.trials)))
+        pods = find_pods(request.pod_networks, cleanup)
+        targets = sorted({connection._replace(source="") for connection in request.incoming
+                          if connection.protocol != ECHO})
+        alive = threads.map(partial(_is_alive, request.seconds), targets)
+        return ProbeResponse(
+            list(threads.map(partial(_run_predicted, pods, predictor, request.seconds), request.trials)),
+            [_with_rules_of(pods, connection.address, predictor.predict(connection))
+             for connection in request.incoming],
+            [target.target for target, is_alive in zip(targets, alive) if not is_alive])
+
+
+def _is_alive(seconds: float, connection: Connection) -> bool:
+    """Return whether a pod answers its own node, as it answers the probes of the kubelet."""
+    try:
+        return attempt(connection, seconds, in_pod=False).outcome in ARRIVED
+    except OSError:
+        return False
+
+
+def _run_given(sources: dict[str, Source], seconds: float, trial: Trial) -> TrialResult:
+    """Try the only connection of a trial."""
+    [connection] = trial.connections
+    source = sources.get(connection.source)
+    if source is None:
+        return TrialResult((), problem=f"no network namespace on this node has the address {connection.source}")
+    try:
+        if connection.protocol == ECHO:
+            return TrialResult((), sizes=source.run(partial(try_sizes, connection, seconds / 3)))
+        tried = source.run(partial(attempt, connection, seconds, source.namespace is not None))
+    except OSError as error:
+        return TrialResult((), problem=f"no socket could be opened at {source.address}: {error}")
+    return TrialResult([tried], sizes=_sizes(source, tried, seconds) if trial.with_sizes else None)
+
+
+def _run_predicted(pods: Sequence[Source], predictor: Predictor, seconds: float, trial: Trial) -> TrialResult:
+    """Try the connections that this node lets pass. If none arrives, also return some that were not tried."""
+    attempts: list[Attempt] = []
+    predictions: list[Prediction] = []
+    untried: list[tuple[Source, Connection]] = []
+    behind_proxies = set()
+    for source, connection in islice(_pairs(pods, trial.connections), _MOST_TRACED):
+        if source in behind_proxies or not source.is_used_for(connection):
+            continue
+        prediction = _with_rules_of(pods, source.address, predictor.predict(connection))
+        predictions.append(prediction)
+        if prediction.outcome not in (PASSES, OPEN):
+            untried += [] if prediction.outcome in (DENIED, DIVERTED) else [(source, connection)]
+        elif len(attempts) < MOST_ATTEMPTS and (tried := _attempt_from(source, connection, seconds)):
+            attempts.append(tried)
+            if tried.outcome in ARRIVED:
+                return TrialResult(attempts, [prediction], _sizes(source, tried, seconds) if trial.with_sizes else None)
+            if tried.outcome == INTERCEPTED:
+                behind_proxies.add(source)
+        if sum(prediction.outcome in (PASSES, OPEN) for prediction in predictions) >= _MOST_ALTERNATIVES:
+            break
+    # What a firewall is expected to stop is tried once, to have a measurement beside the prediction.
+    if untried and not attempts and (tried := _attempt_from(*untried[0], seconds)):
+        attempts.append(tried)
+    return TrialResult(attempts, predictions, problem="" if predictions else NO_POD)
+
+
+def _pairs(pods: Sequence[Source], connections: Sequence[Connection]) -> Iterator[tuple[Source, Connection]]:
+    """Yield each connection with each of its sources. Both change in each step, so one bad pod costs one attempt."""
+    sources = [[pod for pod in pods if family_of(pod.address) == family_of(connection.address)
+                and connection.source in ("", pod.address)] for connection in connections]
+    for turn in range(max(map(len, sources), default=0)):
+        for position, (connection, own) in enumerate(zip(connections, sources)):
+            # Pods with rules of their own come last.
+            plain = sum(not pod.has_own_rules for pod in own)
+            if turn < len(own):
+                source = own[(turn + position) % plain if turn < plain else turn]
+                yield source, connection._replace(source=source.address)
+
+
+def _attempt_from(source: Source, connection: Connection, seconds: float) -> Attempt | None:
+    """Return None if the pod was deleted meanwhile."""
+    try:
+        tried = source.run(partial(attempt, connection, seconds, in_pod=True))
+    except OSError:
+        return None
+    return tried if tried.outcome not in LOST or source.is_used_for(connection) else None
+
+
+def _sizes(source: Source, tried: Attempt, seconds: float) -> Sizes | None:
+    if tried.outcome in LOST:
+        return None
+    try:
+        return source.run(partial(try_sizes, tried.connection, seconds / 3, tried.tcp_bytes))
+    except OSError:
+        return None
+
+
+def _with_rules_of(pods: Sequence[Source], address: str, prediction: Prediction) -> Prediction:
+    if prediction.outcome == PASSES and any(pod.address == address and pod.has_own_rules for pod in pods):
+        return prediction._replace(outcome=OPEN, reason="the rules inside of the pods are not evaluated")
+    return prediction
