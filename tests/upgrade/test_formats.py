@@ -26,7 +26,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link, Route
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
+    FdbEntry,
+    Link,
+    Neighbour,
+    Route,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.all_parts import PARTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
@@ -104,7 +109,8 @@ def current_formats(folder):
     captured = {**capture(NodeState()),
                 "facts": {part.key: part.unknown for part in PARTS if part.read and part not in AUDITED_SYSCTLS}}
     found[formats.COLLECTED_NODE.name].update([*vars(Collected()), *LogEntry._fields, *Link._fields, *Route._fields,
-                                               *CurrentSet._fields, *keys(captured)])
+                                               *Neighbour._fields, *FdbEntry._fields, *CurrentSet._fields,
+                                               *keys(captured)])
     return {f"{one.name} {one.version}": sorted(found[one.name])
             for one in vars(formats).values() if isinstance(one, formats.Format)}
 

@@ -50,10 +50,12 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) 
         elif table is not None:
             tables[f"{kind} {name}"] = table
     routing = Routing(network, family) if family in network.routes else None
-    if node.has(NETWORK) and not routing:
+    if family in network.notes:
+        notes.append(network.notes[family])
+    elif node.has(NETWORK) and not routing:
         notes.append(f"Routes and sysctls are not evaluated, because the node has more than {MOST_ROUTES} routes")
     servers = node.virtual_servers() or {}
-    if servers and not node.has(NETWORK):
+    if servers and not routing:
         # A virtual server gets packets only if the node has its address.
         addresses = [*addresses, *([one for found in node.link_addresses().values() for one in found]
                                    or [split_key(key)[1] for key in servers])]

@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts imp
     flows,
     host,
     ipvs,
+    neighbours,
     network,
     nft_tables,
     sysctls,
@@ -32,5 +33,7 @@ PARTS: tuple[Part[Any], ...] = (
     addresses.BROADCAST_ROUTES,
     addresses.SAVED_ADDRESSES,
     network.NETWORK,
+    neighbours.NEIGHBOURS,
+    neighbours.FDB,
     *flows.UDP_FLOWS.values(),
 )

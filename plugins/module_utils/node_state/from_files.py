@@ -31,13 +31,19 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.all_parts
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part, SavedFile
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.host import HOSTNAME
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.nft_tables import RULESET_FILE
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.saved_network import (
+    NETWORK_FILES,
+    NETWORK_PARTS,
+    network_facts,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
 _IPSETS = SavedFile("ipset-save", "ipset save", read_ipsets)
 #: The suffixes of a node's files, with the commands that print their content.
 COMMANDS = {**{f"{tool}{backend}-save": f"{tool}{backend}-save" for tool in ("iptables", "ip6tables")
                for backend in ("", "-nft", "-legacy")},
-            **{file.suffix: file.command for file in (_IPSETS, *(file for part in PARTS for file in part.files))}}
+            **{file.suffix: file.command
+               for file in (_IPSETS, *(file for part in PARTS for file in part.files), *NETWORK_FILES)}}
 #: What can follow a suffix.
 ENDINGS = ("", ".txt", ".json", ".gz", ".txt.gz", ".json.gz")
 #: The files of a node by suffix. A support bundle can have one for each table.
@@ -69,6 +75,8 @@ class SavedState(NodeState):
             self.warnings += [f"{one.title} is skipped, because {first.title} exists" for one in others]
 
     def _load(self, part: Part[Any]) -> None:
+        if part in NETWORK_PARTS:
+            self.facts.update(self._once("network", lambda: network_facts(self._content, self.warnings)))
         with suppress(BackendError):
             if part.files and (value := part.from_files(*map(self._content, part.files))) is not None:
                 self.facts[part.key] = value
@@ -121,7 +129,8 @@ class SavedState(NodeState):
         return content
 
     def _advice(self, suffix: str) -> str:
-        return f"Save all rules again, as root on the node: {COMMANDS[suffix]} > {self.hostname()}.{suffix}"
+        return (f"Save {'it' if suffix.endswith('.json') else 'all rules'} again, as root on the node: "
+                f"{COMMANDS[suffix]} > {self.hostname()}.{suffix}")
 
     def _missing(self, suffix: str) -> BackendError:
         if self.bundle:

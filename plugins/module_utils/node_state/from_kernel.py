@@ -67,8 +67,8 @@ class KernelState(NodeState):
         return self._once(("sets", wanted), lambda: Ipset().read(wanted, needed))
 
     def _load(self, part: Part[Any]) -> None:
-        if part.read:
-            self.facts[part.key] = part.read(self)
+        if part.read and ((value := part.read(self)) is not None or part.unknown is None):
+            self.facts[part.key] = value
 
     def _read_sets(self) -> Mapping[str, CurrentSet]:
         return Ipset().read_all()

@@ -35,6 +35,7 @@ class Part(Generic[_Value]):
         #: For messages, such as ``UDP flows``.
         self.title = title
         #: Reads the part on this machine. Raises ``NetfilterError``. None if only saved files have the part.
+        #: A result of None means that the part is unknown, unless ``unknown`` is None, too.
         self.read = read
         self.from_json = from_json
         #: What stands for the part in a state that lacks it.

@@ -28,7 +28,8 @@ PLAN = Format("plan", [version_1.plan], key="plan_format")
 AUDIT_REPORT = Format("audit report", key="verify_format")
 LAST_SERVICES = Format("services of the last snapshot")
 LAST_RUN = Format("last run")
-COLLECTED_NODE = Format("collected node")
+#: Version 2 adds parts, and fields at the end of links and routes. Where they are missing, they read as unknown.
+COLLECTED_NODE = Format("collected node", [dict])
 POD_NAMES = Format("pod names")
 
 #: The version of each format that the node agent reads.

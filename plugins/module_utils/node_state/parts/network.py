@@ -8,16 +8,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
-    LINK_SYSCTLS,
-    Link,
-    Route,
-    read_network,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import LINK_SYSCTLS, Link, Route
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.rtnetlink import read_network
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import read_sysctl
 
-_SYSCTLS = (
+SYSCTLS = (
     *(f"net.ipv4.conf.all.{name}" for name in LINK_SYSCTLS), "net.ipv6.conf.all.forwarding",
     "net.bridge.bridge-nf-call-iptables", "net.bridge.bridge-nf-call-ip6tables",
     "net.netfilter.nf_conntrack_count", "net.netfilter.nf_conntrack_max")
@@ -28,25 +24,35 @@ class Network(NamedTuple):
 
     #: By name.
     links: Mapping[str, Link] = {}
-    #: By family. A family with more than ``MOST_ROUTES`` routes is missing.
+    #: By family. A family with more than ``MOST_ROUTES`` routes is missing, and so is one that was not saved.
     routes: Mapping[str, Sequence[Route]] = {}
     #: By family, with the keywords of ``ip rule``.
     rules: Mapping[str, Sequence[Mapping[str, Any]]] = {}
     #: By names such as ``net.ipv6.conf.all.forwarding``; empty if the kernel lacks one.
     sysctls: Mapping[str, str] = {}
+    #: By family: what saved files lack.
+    notes: Mapping[str, str] = {}
 
 
 def _read() -> dict[str, Any]:
-    return {**read_network(), "sysctls": {name: read_sysctl(name.replace(".", "/")) for name in _SYSCTLS}}
+    return {**read_network(), "sysctls": {name: read_sysctl(name.replace(".", "/")) for name in SYSCTLS}}
 
 
 def _from_json(network: Mapping[str, Any]) -> Network:
     if not network:
         return Network()
-    routes = {family: [route._replace(interfaces=tuple(route.interfaces)) for route in (Route(*row) for row in rows)]
-              for family, rows in network["routes"].items()}
-    return Network({name: Link(*row) for name, row in network["links"].items()}, routes, network["rules"],
-                   network["sysctls"])
+    return Network({name: _link(Link(*row)) for name, row in network["links"].items()},
+                   {family: [_route(Route(*row)) for row in rows] for family, rows in network["routes"].items()},
+                   network["rules"], network["sysctls"], network.get("notes", {}))
+
+
+def _link(link: Link) -> Link:
+    return link._replace(calls_netfilter=tuple(link.calls_netfilter), others=tuple(link.others))
+
+
+def _route(route: Route) -> Route:
+    return route._replace(interfaces=tuple(route.interfaces), others=tuple(route.others),
+                          multipath=tuple((gateway, name) for gateway, name in route.multipath))
 
 
 NETWORK = Part("network", "routes and sysctls", read=lambda _node: _read(), from_json=_from_json, unknown={})

@@ -27,13 +27,13 @@ def _parse_sysctls(text: str, _skipped: list[int]) -> dict[str, str]:
     return values
 
 
-_FILE = SavedFile("sysctl", "sysctl net", _parse_sysctls)
+SYSCTL_FILE = SavedFile("sysctl", "sysctl net", _parse_sysctls)
 
 
 def sysctl_part(path: str) -> Part[str]:
     """Return the part for a sysctl such as ``net/ipv4/ip_forward``."""
     name = path.replace("/", ".")
-    return Part(path, name, read=lambda _node: read_sysctl(path), from_json=str, unknown="", files=[_FILE],
+    return Part(path, name, read=lambda _node: read_sysctl(path), from_json=str, unknown="", files=[SYSCTL_FILE],
                 from_files=lambda values: values.get(name))
 
 

@@ -93,7 +93,8 @@ class Routing:
 
     def __init__(self, network: Network, family: str) -> None:
         self.family = family
-        self.links, self.sysctls, self.routes = network.links, network.sysctls, network.routes[family]
+        self.links, self.sysctls = network.links, network.sysctls
+        self.routes = [route for route in network.routes[family] if not route.selector]
         self._rules = [(rule, list(_selectors(rule))) for rule in network.rules[family] or _DEFAULT_RULES]
         #: Whether routes can depend on more than the destination.
         self.has_selectors = any(selectors for _rule, selectors in self._rules)

@@ -1,0 +1,81 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Converts saved links, addresses, bridge ports, neighbours and FDB entries to what ``rtnetlink.py`` returns."""
+
+from __future__ import annotations
+
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
+    PAIRS,
+    PORT_STATES,
+    FdbEntry,
+    Link,
+    Neighbour,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ip_json import Entry
+
+
+class SavedLink(NamedTuple):
+    """An entry of ``ip link`` or ``ip addr``."""
+
+    name: str
+    #: Without sysctls. Without details, its kind is unknown.
+    link: Link
+    #: The other end of a veth, if it is in the same namespace.
+    peer: str
+    has_details: bool
+    has_addresses: bool
+
+
+def saved_link(entry: Entry) -> SavedLink:
+    """Convert an entry of ``ip -j link`` or ``ip -j addr``."""
+    name, info, flags = entry.text("ifname", None), entry.part("linkinfo"), entry.words("flags")
+    kind, data = info.text("info_kind"), info.part("info_data")
+    parent = "" if entry.fields.get("link") is None else entry.text("link")
+    addresses = [address.network("local", "prefixlen") for address in entry.parts("addr_info")
+                 if address.text("family") in ("inet", "inet6")]
+    link = Link(
+        kind, addresses, {}, master=entry.text("master"), index=entry.number("ifindex", None),
+        calls_netfilter=tuple(family for family, key in ((IPV4, "nf_call_iptables"), (IPV6, "nf_call_ip6tables"))
+                              if data.flag(key)),
+        up="UP" in flags if "flags" in entry else None, carrier="LOWER_UP" in flags if "flags" in entry else None,
+        mtu=entry.number("mtu"), mac=entry.mac("address"), lower="" if kind in PAIRS else parent,
+        peer_index=entry.number("link_index") if kind in PAIRS else 0, promiscuous=bool(entry.number("promiscuity")),
+        others=("the XDP program",) if "xdp" in entry else ())
+    if info.text("info_slave_kind") == "bridge":
+        _name, hairpin, state = saved_port(info.part("info_slave_data"), name)
+        link = link._replace(hairpin=hairpin, port_state=state)
+    if kind in ("vxlan", "ipip"):
+        link = link._replace(local=data.address("local", "local6"), external=data.flag("external"),
+                             remote=data.address("remote", "remote6", "group", "group6"))
+    if kind == "vxlan":
+        link = link._replace(port=data.number("port"), vni=data.number("id"), learning=data.flag("learning"),
+                             lower="" if "link_netnsid" in entry else data.text("link"))
+    return SavedLink(name, link, parent if kind in PAIRS else "", "promiscuity" in entry, "addr_info" in entry)
+
+
+def saved_port(entry: Entry, name: str | None = None) -> tuple[str, bool | None, str]:
+    """Return name, hairpin mode and state in an entry of ``bridge -j link``."""
+    return (entry.text("ifname", name), entry.flag("hairpin") if "hairpin" in entry else None,
+            entry.text("state") if entry.fields.get("state") in PORT_STATES else "")
+
+
+def saved_neighbour(entry: Entry) -> Neighbour | None:
+    """Convert an entry of ``ip -j neigh``."""
+    entry.text("dst", None)
+    state = "".join(entry.words("state")[:1]).lower()
+    if state in ("", "none", "noarp") and "extern_learn" not in entry:
+        return None
+    return Neighbour(entry.address("dst"), entry.mac("lladdr"), entry.text("dev", None), state)
+
+
+def saved_fdb_entry(entry: Entry) -> FdbEntry | None:
+    """Convert an entry of ``bridge -j fdb``, if it is one of a tunnel."""
+    mac, interface = entry.text("mac", None), entry.text("dev" if "dev" in entry else "ifname", None)
+    if "dst" not in entry and "nhid" not in entry:
+        return None
+    return FdbEntry(mac, interface, entry.address("dst"), entry.text("state") in ("permanent", "static"),
+                    entry.number("port"), entry.number("vni"))
