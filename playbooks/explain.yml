@@ -1,15 +1,18 @@
 ---
-# Answers "why can't X reach Y". Follows a connection from a source to a Service over all nodes on its path, and back.
-# Prints the answer, the deciding rule and the fix, and draws the path in explain.html. Reads only the nodes on the
-# path, and changes nothing on them. Fails unless the answer is yes.
+# Answers "why can't X reach Y". Follows a connection from a source to a destination over all nodes on its path, and
+# back. Prints the answer, the deciding rule and the fix, or what a yes did not check, and draws the path in
+# explain.html. Reads only the nodes on the path, and changes nothing on them. Fails unless the answer is yes.
 #
-#   ansible-playbook -i cluster.nodenet.yml metal.nodenet.explain -e source=shop/cart-7d9f -e service=default/web
+#   ansible-playbook -i cluster.nodenet.yml metal.nodenet.explain -e source=shop/cart-7d9f -e destination=default/web
 #
 # Variables: nodenet_hosts, nodenet_dir and the source of the cluster as in plan.yml, and
 #
 #   source             a pod as NAMESPACE/NAME, the name of a node, or an address
-#   service            NAMESPACE/NAME, or NAMESPACE/NAME:PORT with the name or number of a port
-#   nodenet_frontend   cluster_ip, node_port, load_balancer, external_ip, or the address of one of them
+#   destination        a Service or a pod as NAMESPACE/NAME or NAMESPACE/NAME:PORT, with the name or number of a port.
+#                      The prefix pod/ selects the pod if a Service has the same name. Or ADDRESS:PORT, with an IPv6
+#                      address in brackets. A number can have a protocol, as in 53/udp
+#   service            another name for destination
+#   nodenet_frontend   for a Service: cluster_ip, node_port, load_balancer, external_ip, or the address of one of them
 #   nodenet_via        the node whose node port is used, or at which packets from outside arrive
 #   nodenet_connect    whether to open one real connection from the source's network namespace (default false)
 #   nodenet_max_nodes  how many nodes are read at most (default 10)
@@ -27,9 +30,10 @@
     fleet_ignore_plan: true
     fleet_reads_only: true
   tasks:
-    - name: Look up the source and the service
+    - name: Look up the source and the destination
       metal.nodenet.explain_step:
         source: "{{ source | default('') }}"
+        destination: "{{ destination | default('') }}"
         service: "{{ service | default('') }}"
         frontend: "{{ nodenet_frontend | default(omit) }}"
         via: "{{ nodenet_via | default(omit) }}"
@@ -60,7 +64,7 @@
       when: fleet_question.unread | length > 0
       register: fleet_answer
 
-    - name: Fail unless the source reaches the service
+    - name: Fail unless the source reaches the destination
       ansible.builtin.fail:
         msg: The connection fails or may fail. The explanation follows
       when: not fleet_answer.reachable | default(fleet_question.reachable)

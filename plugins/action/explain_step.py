@@ -78,7 +78,7 @@ class ActionModule(ActionBase):
         problem = ignored_pattern(Variables.of_task(self, self._variables), self._task)
         if problem:
             Display().warning(problem)
-        names = parse_names(options["source"] or "", options["service"])
+        names = parse_names(options["source"] or "", options["destination"] or "", options["service"] or "")
         saves, connect = options["saves"], options["connect"]
         if options["max_nodes"] < 1:
             raise ValueError(f"max_nodes: {options['max_nodes']} is not a positive number")
@@ -122,7 +122,7 @@ class ActionModule(ActionBase):
     def _probe(self, question: Question) -> dict[str, str]:
         frontend = question.frontend
         result = self._run_on_node("connection_probe", source=question.address, destination=frontend.address,
-                                   port=frontend.port, protocol=frontend.service.key.protocol)
+                                   port=frontend.port, protocol=frontend.protocol)
         return {"outcome": result.get("outcome", ""), "detail": error_of(result) or result["detail"]}
 
     def _run_on_node(self, module: str, **arguments: Any) -> dict[str, Any]:
@@ -169,5 +169,6 @@ def _answer(progress: Progress) -> dict[str, Any]:
         page = os.path.join(progress.dest, "explain.html")
         write_private(page, render_answer(progress.follower.question, answer).encode())
         lines.append(f"Report:   {page}")
-    return {"answer": answer.word, "reachable": answer.reachable, "lines": lines, **print_report(lines),
+    return {"answer": answer.word, "reachable": answer.reachable, "not_checked": list(answer.unchecked),
+            "lines": lines, **print_report(lines),
             "findings": [{**finding.to_json(), "nodes": sorted(nodes)} for finding, nodes in answer.findings.items()]}

@@ -13,7 +13,7 @@ version_added: 0.1.0
 author:
   - the metal.nodenet authors (@metal-nodenet)
 description:
-  - Follows a connection from a source to a Service, as far as the nodes on its path have been read. It returns the
+  - Follows a connection from a source to a destination, as far as the nodes on its path have been read. It returns the
     hosts to read next. If there are none, a step without O(read) prints the answer and writes a page.
   - The playbook C(metal.nodenet.explain) runs all steps. They change nothing and leave no file on a node.
 extends_documentation_fragment:
@@ -22,8 +22,16 @@ options:
   source:
     description: Starts a new question. A pod as C(NAMESPACE/NAME), the name of a node, or an address.
     type: str
+  destination:
+    description:
+      - A Service or a pod as C(NAMESPACE/NAME), or as C(NAMESPACE/NAME:PORT) with the name or number of a port. If both
+        have this name, it means the Service. The prefixes C(service/) and C(pod/) select one kind.
+      - Or any address as C(ADDRESS:PORT), with an IPv6 address in brackets.
+      - A number can have a protocol, as in C(53/udp).
+    type: str
+    default: ""
   service:
-    description: The Service as C(NAMESPACE/NAME), or as C(NAMESPACE/NAME:PORT) with the name or number of a port.
+    description: Another name for O(destination). If both are set, they must be equal.
     type: str
     default: ""
   frontend:
@@ -76,7 +84,7 @@ EXAMPLES = r"""
 - name: Explain a connection from saved files, which needs only one step
   metal.nodenet.explain_step:
     source: shop/cart-7d9f
-    service: default/web
+    destination: default/web
     cluster:
       file: cluster.json
     saves: saves
@@ -101,6 +109,11 @@ reachable:
   description: Whether the answer is V(yes), and no real connection has failed.
   returned: without O(read), if RV(unread) is empty
   type: bool
+not_checked:
+  description: What was not checked on the paths that work, such as the listener or the network between the nodes.
+  returned: without O(read), if RV(unread) is empty
+  type: list
+  elements: str
 findings:
   description:
     - What stops the connection, then what else the checks have found about it. The codes are those of an audit.

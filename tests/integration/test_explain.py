@@ -63,7 +63,7 @@ def _explain(hosts: Hosts, name: str, source: str = "shop/cart", frontend: str =
     question = look_up(parse_names(source, f"default/{name}"), ITEMS, frontend, via)
     follower, to = follow(question, lambda node: read_state(hosts[node])), question.frontend
     probe = hosts[question.source.node].run_module(connection_probe, {
-        "source": question.address, "destination": to.address, "port": to.port, "protocol": to.service.key.protocol,
+        "source": question.address, "destination": to.address, "port": to.port, "protocol": to.protocol,
         "timeout": 1}) if question.source.node else {}
     answer = answer_of(follower, probe)
     if page:

@@ -173,7 +173,7 @@ def test_an_archive_keeps_the_floating_ips_of_pods_that_were_read_for_explain():
 
 def test_explain_knows_that_endpoints_were_not_read():
     question = look_up(parse_names("node-1", "default/web"), without("EndpointSlice"), "cluster_ip")
-    assert not question.knows_endpoints and "contains no EndpointSlice" in question.notes[-1]
+    assert question.destination.endpoints is None and "contains no EndpointSlice" in question.notes[-1]
 
 
 def test_readiness_names_what_it_could_not_check(nft_node, sent):

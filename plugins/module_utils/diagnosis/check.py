@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, Union
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Fact
@@ -47,6 +48,10 @@ class Hop(NamedTuple):
     next_node: str
     #: None on the first node.
     sender: Sender | None
+    #: The pod that opens the connection, and the one to which the request is addressed when it leaves, if known.
+    #: If only an EndpointSlice names a pod, its phase is empty, and its labels and ports are unknown.
+    source_pod: Pod | None = None
+    destination_pod: Pod | None = None
 
     @property
     def view(self) -> NodeView:
@@ -74,6 +79,8 @@ class Check(NamedTuple):
     of_family: Callable[[NodeView], Iterable[Finding | Fact]] | None = None
     #: Checks one connection, for ``explain``.
     of_hop: Callable[[Hop], Iterable[Cause]] | None = None
+    #: Tells whether subjects such as those of ``coverage.py`` were checked on a hop. A Yes names all that were not.
+    coverage: Callable[[Hop], Mapping[str, bool]] | None = None
     #: Tells whether there is anything to check in a family. If not, the parts are neither read nor missed.
     applies: Callable[[NodeView], bool] = lambda _view: True
     #: If True, an audit skips the check on a node that has no route to pods.

@@ -14,6 +14,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.s
 CLUSTER_IP, LOAD_BALANCER_IP, EXTERNAL_IP, NODE_PORT = "cluster IP", "load balancer IP", "external IP", "node port"
 #: The kinds whose address may belong to a host outside the cluster.
 EXTERNAL_KINDS = (LOAD_BALANCER_IP, EXTERNAL_IP)
+#: The destinations of ``explain`` that kube-proxy does not translate.
+POD, HOST_PORT, FLOATING_IP, NODE_ADDRESS = "pod", "host port", "floating IP", "node address"
+OUTSIDE_HOST, UNUSED_IP = "outside host", "unused service address"
 
 
 class Frontend(NamedTuple):

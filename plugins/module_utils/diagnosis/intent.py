@@ -32,8 +32,9 @@ class Intent(NamedTuple):
     """A client that connects to a frontend of a service port, as one node sees it."""
 
     view: NodeView
-    port: ServicePort
-    #: All endpoints of the port. None if they were not read.
+    #: None if ``explain`` follows a connection to something else, such as a pod.
+    port: ServicePort | None
+    #: All endpoints of the port, or else where the connection should end. None if they were not read.
     endpoints: Sequence[Endpoint] | None
     #: See ``clients.py``, ``frontends.py`` and ``view.py``.
     client_kind: str
@@ -58,6 +59,8 @@ def usable_endpoints(endpoints: Iterable[Endpoint]) -> list[Endpoint]:
 def refusal(intent: Intent, source: Ranges) -> Cause | None:
     """Return why the Service itself refuses connections from a source on this node; None if it does not."""
     view, port = intent.view, intent.port
+    if port is None:
+        return None
     usable = usable_endpoints(intent.endpoints or ())
     if intent.endpoints is not None and not usable:
         return Cause(NO_ENDPOINTS, "the Service has no ready endpoint")

@@ -70,6 +70,8 @@ def judge(exchange: Exchange, intent: Intent | None = None) -> Cause | None:
     """
     if intent is None:
         return _failure(exchange, may_be_intended=False)
+    if intent.port is None:
+        return _failure(exchange, intent.client_kind == OUTSIDE or intent.endpoint_kind == OTHER_HOST)
     view, branch, is_current = intent.view, exchange.request.branch, intent.has_current_rules
     steps = branch.all_steps()
     foreign = [step for step in steps if step.position and not view.is_own(step.table, step.chain)]
@@ -127,7 +129,7 @@ def _may_be_intended(exchange: Exchange, intent: Intent) -> bool:
     if client == OUTSIDE or (not is_cluster_ip and client != OTHER_NODES):
         return True
     # A node that serves a Service is a part of the cluster, like a pod.
-    return intent.endpoint_kind == OTHER_HOST and not intent.port.is_essential and not intersect(
+    return intent.endpoint_kind == OTHER_HOST and not (intent.port and intent.port.is_essential) and not intersect(
         exchange.request.branch.packets.destination, intent.view.hosts)
 
 

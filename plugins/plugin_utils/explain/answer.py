@@ -9,12 +9,18 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.connection_probe import CONNECTED, FAILED, SILENT
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, UNKNOWN, WORKS, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
+    FAILS,
+    UNCERTAIN,
+    UNKNOWN,
+    WORKS,
+    Cause,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, DROP, REJECT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path, describe_step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path, Problem, describe_step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import wrap
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 
@@ -46,11 +52,13 @@ class Answer(NamedTuple):
     paths: Sequence[Path]
     #: Each with its nodes. Those that stop a path come first.
     findings: Mapping[Finding, Collection[str]]
+    #: What was not checked on the paths that work.
+    unchecked: Sequence[str]
 
 
 def answer_of(follower: Follower, probe: Mapping[str, str]) -> Answer:
     """Return the answer when no node is waiting. ``probe``: the result of ``connection_probe``, or empty."""
-    question, paths, remarks = follower.question, follower.paths, follower.remarks
+    question, paths, remarks = follower.question, _without_advice(follower.paths), follower.remarks
     word, summary = _summary(paths)
     details = list(_translation(paths)) if word == YES else []
     if word == YES and any(finding.severity == BROKEN for finding in remarks):
@@ -63,14 +71,18 @@ def answer_of(follower: Follower, probe: Mapping[str, str]) -> Answer:
     findings: dict[Finding, set[str]] = {}
     for node, cause in filter(None, (path.problem for path in paths)):
         causes.setdefault(cause, set()).add(node)
-        findings.setdefault(cause.finding([question.frontend.service.name]), set()).add(node)
+        findings.setdefault(cause.finding([question.destination.name]), set()).add(node)
     notes = {**follower.notes, **{f"{finding.evidence} ({finding.code})": nodes for finding, nodes in remarks.items()
                                   if finding.severity == NOTE}}
+    unchecked = _unchecked(paths)
+    if word == YES and unchecked:
+        details.insert(0, ("Not checked", "; ".join(unchecked)))
     return Answer(
         word, reachable,
-        f"Can {question.source.title} reach {question.frontend.service.name} at its {question.frontend.title}?",
+        f"Can {question.source.title} reach {question.destination.title}?",
         summary, [*details, *_causes(causes), *_remarks(remarks), *_real(word, probe)],
-        [*question.notes, *(_on_nodes(nodes, text) for text, nodes in notes.items())], paths, {**findings, **remarks})
+        [*question.notes, *(_on_nodes(nodes, text) for text, nodes in notes.items())], paths, {**findings, **remarks},
+        unchecked)
 
 
 def format_answer(answer: Answer, width: int) -> list[str]:
@@ -78,7 +90,21 @@ def format_answer(answer: Answer, width: int) -> list[str]:
     lines = [*(("Note", text) for text in answer.notes), ("Question", answer.question), ("Answer", answer.summary),
              *answer.details]
     return [line for label, text in lines
-            for line in wrap(printable(text), width, f"{label}:".ljust(_INDENT), " " * _INDENT)]
+            for line in wrap(printable(text), width, f"{label}: ".ljust(_INDENT), " " * _INDENT)]
+
+
+def _without_advice(paths: Sequence[Path]) -> list[Path]:
+    """Replace the fix of each rule that may or may not stop the connection. Nobody should open a firewall for that."""
+    all_fail = all(path.status == FAILS for path in paths)
+
+    def reviewed(path: Path) -> Path:
+        if not path.problem or all_fail or (path.status == FAILS and not path.assumptions):
+            return path
+        node, cause = path.problem
+        is_drop = cause.step and cause.step.effect in (DROP, REJECT)
+        return path._replace(problem=Problem(node, cause._replace(fix=UNCERTAIN.fix))) if is_drop else path
+
+    return list(map(reviewed, paths))
 
 
 def _summary(paths: Sequence[Path]) -> tuple[str, str]:
@@ -98,6 +124,14 @@ def _summary(paths: Sequence[Path]) -> tuple[str, str]:
     if conditions:
         return UNKNOWN, f"It depends on: {conditions}."
     return UNKNOWN, f"Unknown for some paths. The others reach {reached}." if working else "Unknown."
+
+
+def _unchecked(paths: Sequence[Path]) -> list[str]:
+    subjects: dict[str, set[str]] = {}
+    for path in paths:
+        for subject, node in path.unchecked if path.status == WORKS else ():
+            subjects.setdefault(subject, set()).add(node)
+    return [subject.replace("{node}", compact_hosts(sorted(nodes))) for subject, nodes in subjects.items()]
 
 
 def _translation(paths: Sequence[Path]) -> Iterator[Line]:

@@ -6,39 +6,114 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Pager
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import pool_networks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, list_resource
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import SERVICE_LABEL, Names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.addresses import (
+    node_at,
+    read_addresses,
+    service_port_at,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import SERVICE_LABEL, Names, Target
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import is_within, node_with_pod_cidr
+
+
+class _Reader:
+    """Collects objects, each once. The methods raise ``Forbidden`` and ``ClusterFileError``."""
+
+    def __init__(self, server: str, pager: Pager) -> None:
+        self._server, self._pager = server, pager
+        self._objects: dict[tuple[str, str, str], Any] = {}
+        self.notes: list[str] = []
+
+    @property
+    def items(self) -> list[Any]:
+        """All that were read."""
+        return list(self._objects.values())
+
+    def select(self, kind: str, namespace: str = "", label_selector: str = "", field_selector: str = "") -> list[Any]:
+        """Read and return some objects."""
+        resource = RESOURCES[kind]._replace(label_selector=label_selector, field_selector=field_selector)
+        items = list_resource(self._server, self._pager, resource.in_namespace(namespace)).items
+        self._objects.update({(kind, item["metadata"].get("namespace", ""), item["metadata"]["name"]): item
+                              for item in items})
+        return items
+
+    def if_allowed(self, kind: str) -> list[Any]:
+        """Read and return all objects of a kind that only makes the answer more exact."""
+        with suppress(Forbidden):
+            return self.select(kind)
+        return []
+
+    def pods(self, namespace: str = "", field_selector: str = "") -> list[Any]:
+        """Read and return some Pods. Without the permission, read the EndpointSlices, which name many pods."""
+        try:
+            return self.select("Pod", namespace, field_selector=field_selector)
+        except Forbidden:
+            self.notes.append("Pods could not be read. Allow the verb list for the resource pods")
+            self.select("EndpointSlice", namespace)
+            return []
+
+    def endpoints(self, namespace: str, service: str) -> None:
+        """Read the EndpointSlices of a Service."""
+        self.select("EndpointSlice", namespace, label_selector=f"{SERVICE_LABEL}={service}")
 
 
 def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[str]]:
     """Return objects and notes. ``api``: the option of ``cluster_snapshot``. Raises ``ClusterFileError``."""
-    notes = []
     with connected(api) as new_transport, closing(new_transport()) as transport:
-        def select(kind: str, namespace: str = "", label_selector: str = "", field_selector: str = "") -> list[Any]:
-            resource = RESOURCES[kind]._replace(label_selector=label_selector, field_selector=field_selector)
-            pager = Pager(transport, api["page_size"], api["timeout"])
-            return list_resource(transport.server, pager, resource.in_namespace(namespace)).items
-
+        reader = _Reader(transport.server, Pager(transport, api["page_size"], api["timeout"]))
         try:
-            items = [*select("Node"),
-                     *select("Service", names.namespace, field_selector=f"metadata.name={names.service}"),
-                     *select("EndpointSlice", names.namespace, label_selector=f"{SERVICE_LABEL}={names.service}")]
-            try:
-                if not names.node:
-                    items += select("Pod", names.pod_namespace, field_selector=(
-                        f"metadata.name={names.pod}" if names.pod else f"status.podIP={names.address}"))
-            except Forbidden:
-                notes.append("Pods could not be read. Allow the verb list for the resource pods")
-                known = {one["metadata"]["uid"] for one in items}
-                items += [one for one in select("EndpointSlice", names.pod_namespace)
-                          if one["metadata"]["uid"] not in known]
+            reader.select("Node")
+            reader.if_allowed("IPPool")
+            (_read_address if names.target.address else _read_name)(reader, names.target)
+            if names.pod:
+                reader.pods(names.pod_namespace, f"metadata.name={names.pod}")
+            elif names.address:
+                _read_pod_at(reader, names.address)
         except Forbidden as error:
             raise ClusterFileError(f"{error}. Allow the verb list for this resource") from None
-    return [*items, *markers(["EndpointSlice"])], notes
+    return [*reader.items, *markers(["EndpointSlice"])], list(dict.fromkeys(reader.notes))
+
+
+def _read_name(reader: _Reader, target: Target) -> None:
+    by_name = f"metadata.name={target.name}"
+    if target.kind != "Pod" and reader.select("Service", target.namespace, field_selector=by_name):
+        reader.endpoints(target.namespace, target.name)
+    elif target.kind != "Service":
+        reader.pods(target.namespace, by_name)
+
+
+def _read_address(reader: _Reader, target: Target) -> None:
+    # The API cannot select Services by their external addresses or node ports.
+    reader.select("Service")
+    cluster = read_addresses(reader.items)
+    if port := service_port_at(target, cluster):
+        reader.endpoints(*port.key[:2])
+    elif node := node_at(target.address, cluster):
+        reader.pods(field_selector=f"spec.nodeName={node}")
+    elif not _read_pod_at(reader, target.address):
+        reader.if_allowed("ServiceCIDR")
+        if any((item.get("spec") or {}).get("floatingIPs") == "Enabled"
+               for item in reader.if_allowed("FelixConfiguration")):
+            reader.pods()
+
+
+def _read_pod_at(reader: _Reader, address: str) -> bool:
+    """Read the pod that has an address, and return whether the address is one for pods."""
+    if reader.pods(field_selector=f"status.podIP={address}"):
+        return True
+    # That selector knows only the first address of a pod with two families.
+    if is_within(address, pool_networks(reader.items)):
+        reader.pods()
+        return True
+    node, _cidr = node_with_pod_cidr(address, read_addresses(reader.items).nodes)
+    if node:
+        reader.pods(field_selector=f"spec.nodeName={node}")
+    return bool(node)

@@ -22,6 +22,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.gateways import (
+    Router,
+    assumed_gateway,
+    foreign_gateway,
+    router_of,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.hops import Request, Way, ways_through
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.nodes import open_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path, Problem, Visit
@@ -35,6 +41,10 @@ class _Arrival(NamedTuple):
     request: Request
     #: The node before has not masqueraded it. That is harmless only if this node routes replies back there.
     bypass: Problem | None = None
+    #: Why the way so far is not certain. The path still fails if it fails later.
+    doubt: Problem | None = None
+    #: That of the way through the node before.
+    gateway: str = ""
 
 
 class Follower:
@@ -46,8 +56,15 @@ class Follower:
         self.notes: dict[str, set[str]] = {}
         self.remarks: dict[Finding, set[str]] = {}
         self._paths: list[Path] = []
-        first = Request(question.address, question.frontend.address, question.frontend.port)
-        self._arrivals = {question.source.node or question.frontend.node: [_Arrival((), first)]}
+        self._routers: dict[str, Router] = {}
+        self._arrivals: dict[str, list[_Arrival]] = {}
+        for frontend in question.destination.frontends:
+            node = question.source.node or frontend.node
+            if question.destination.problem:
+                self._end((Visit(node),), Problem(node, question.destination.problem))
+            else:
+                self._arrivals.setdefault(node, []).append(
+                    _Arrival((), Request(question.address, frontend.address, frontend.port)))
 
     @property
     def waiting(self) -> list[str]:
@@ -74,59 +91,80 @@ class Follower:
             self._note(node, text)
         for finding in findings:
             self.remarks.setdefault(finding, set()).add(node)
-        for visits, request, bypass in self._arrivals.pop(node):
+        self._routers[node] = router_of(view)
+        for arrival in self._arrivals.pop(node):
+            visits, request, bypass = arrival[:3]
             if bypass and not self._routes_back(view, request, bypass.node):
                 cause = bypass.cause if view.rules.routing else bypass.cause._replace(outcome=UNKNOWN)
                 self._end((*visits, Visit(node)), Problem(bypass.node, cause))
                 continue
+            # A client of a headless Service takes any of its addresses.
+            share = 1.0 if visits else 1 / len(self.question.destination.frontends)
+            there, back = self._assumed_gateways(view, arrival)
             for way in ways[request.key]:
-                self._leave((*visits, way.visit), way)
+                visit = way.visit._replace(share=way.visit.share * share)
+                self._leave((*visits, visit), way, arrival.doubt or there or (None if way.cause else back))
 
     def give_up(self, node: str, cause: Cause) -> None:
         """End the paths that wait for a node whose state is not available."""
-        for visits, _request, bypass in self._arrivals.pop(node):
-            if bypass:
-                self._remark(bypass.node, bypass.cause)
-            self._end((*visits, Visit(node)), Problem(node, cause._replace(outcome=UNKNOWN)))
+        for arrival in self._arrivals.pop(node):
+            for problem in filter(None, (arrival.bypass, arrival.doubt)):
+                self._remark(*problem)
+            self._end((*arrival.visits, Visit(node)), Problem(node, cause._replace(outcome=UNKNOWN)))
+
+    def _assumed_gateways(self, view: NodeView, arrival: _Arrival) -> tuple[Problem | None, Problem | None]:
+        """Return a problem for the request and one for the reply, if only a gateway connects two nodes."""
+        if not arrival.visits:
+            return None, None
+        before, here = self._routers[arrival.visits[-1].node], self._routers[view.node_name]
+        source, routing = arrival.request.source, view.rules.routing
+        there = assumed_gateway(arrival.gateway, arrival.request.destination, before, here)
+        back = None
+        if routing and source and (self.question.source.node or source != self.question.address):
+            gateway = foreign_gateway(view, routing.route_to(network_ranges(source)), source)
+            back = assumed_gateway(gateway, source, here, before)
+        return there and Problem(before.name, there), back and Problem(here.name, back._replace(in_reply=True))
 
     def _routes_back(self, view: NodeView, request: Request, node: str) -> bool:
         routing = view.rules.routing
         return bool(routing and request.source and self.question.node_with(
             routing.route_to(network_ranges(request.source)).gateway) == node)
 
-    def _leave(self, visits: tuple[Visit, ...], way: Way) -> None:
+    def _leave(self, visits: tuple[Visit, ...], way: Way, doubt: Problem | None) -> None:
         node, following, cause, bypass = way.visit.node, way.next_node, way.cause, None
         for remark in way.remarks:
             self._remark(node, remark)
         if cause and cause.code in (UNMASQUERADED, NOT_MASQUERADED) and following:
             bypass, cause = Problem(node, cause), None
-        if not cause and any(visit.node == following and visit.target == way.visit.target for visit in visits):
-            cause = Cause(POD_ROUTE, f"the route to {way.leaving.destination} leads back to {following}",
-                          fix="Correct the routes of both nodes")
-        if cause or not following:
-            if not cause and not way.is_local and not self._node_of(way.visit.target):
-                self._note(node, f"The endpoint {way.visit.target} is on no known node, so the path ends here")
-            self._end(visits, Problem(node, cause) if cause else None)
+        if any(visit.node == following and visit.target == way.visit.target for visit in visits):
+            cause, following = cause or Cause(
+                POD_ROUTE, f"the route to {way.leaving.destination} leads back to {following}",
+                fix="Correct the routes of both nodes"), ""
+        if cause and cause.outcome == FAILS:
+            if doubt:
+                self._remark(*doubt)
+            self._end(visits, Problem(node, cause))
             return
-        if way.visit.gateway and not self.question.node_with(way.visit.gateway):
-            self._note(node, f"The gateway {way.visit.gateway} is assumed to lead to {following}")
+        if cause and doubt:
+            self._remark(node, cause)
+        doubt = doubt or (Problem(node, cause) if cause else None)
+        if not following:
+            self._end(visits, doubt)
+            return
         request = way.leaving
         if not request.source:
             self._note(node, "The request is assumed to leave with the primary address of the node")
             request = request._replace(source=next(iter(self.question.addresses_of(node)), ""))
-        self._arrivals.setdefault(following, []).append(_Arrival(visits, request, bypass))
-
-    def _node_of(self, target: str) -> str:
-        endpoint = self.question.endpoints.get(target)
-        return endpoint.node_name if endpoint else ""
+        self._arrivals.setdefault(following, []).append(_Arrival(visits, request, bypass, doubt, way.gateway))
 
     def _note(self, node: str, text: str) -> None:
         self.notes.setdefault(text, set()).add(node)
 
     def _remark(self, node: str, cause: Cause) -> None:
-        self.remarks.setdefault(cause.finding([self.question.frontend.service.name]), set()).add(node)
+        self.remarks.setdefault(cause.finding([self.question.destination.name]), set()).add(node)
 
     def _end(self, visits: tuple[Visit, ...], problem: Problem | None) -> None:
         endpoint = next(filter(None, (self.question.endpoints.get(visit.target) for visit in reversed(visits))), None)
-        title = f"{self.question.pods.get(endpoint.ip, '')} {endpoint.target}".lstrip() if endpoint else ""
+        pod = self.question.destination.pods.get(endpoint.ip) if endpoint else None
+        title = f"{pod.name if pod else ''} {endpoint.target}".lstrip() if endpoint else ""
         self._paths.append(Path(visits, title, problem))

@@ -8,7 +8,13 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, WORKS, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
+    FAILS,
+    NOT_DIAGNOSED,
+    UNKNOWN,
+    WORKS,
+    Cause,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Hop, Sender
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import (
     NODE_ITSELF,
@@ -17,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients im
     PODS,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import hop_causes
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import POD
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent, endpoint_of
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import conditional, judge
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import REMOTE_POD, NodeView
@@ -29,6 +36,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.conne
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     Ranges,
+    intersect,
     only,
     only_interface,
     single,
@@ -38,9 +46,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
     network_ranges,
     protocol_number,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.direct import misdirected
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.gateways import foreign_gateway
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import with_port
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Visit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.unchecked import coverage_of
 
 _OPEN_FIELDS = "the source address or an interface"
 #: A port that Linux gives to clients. If it were left open, each rule that closes a port could match the reply.
@@ -71,10 +82,11 @@ class Way(NamedTuple):
     cause: Cause | None
     #: What the checks have found that does not stop it.
     remarks: Sequence[Cause]
-    is_local: bool
     #: The node that gets it next, or empty, and the request as it leaves. Its source is empty if that is unknown.
     next_node: str
     leaving: Request
+    #: The gateway to which a request for a pod goes, if that is not known to be a node.
+    gateway: str
 
 
 def ways_through(question: Question, view: NodeView, request: Request) -> Iterator[Way]:
@@ -82,12 +94,12 @@ def ways_through(question: Question, view: NodeView, request: Request) -> Iterat
     rules, destination = view.rules, network_ranges(request.destination)
     sent, from_node = with_interfaces(rules, Packets(
         network_ranges(request.source) if request.source else sender(rules, destination), destination,
-        single(protocol_number(question.frontend.service.key.protocol)), single(_SOURCE_PORT), single(request.port),
+        single(protocol_number(question.frontend.protocol)), single(_SOURCE_PORT), single(request.port),
         state=NEW))
     exchanges = connect(rules, Branch(sent), from_node, all_steps=True)
     client_kind = _client_kind(question, request, from_node)
     hops = [_hop(question, view, request, client_kind, sent, exchange) for exchange in exchanges]
-    verdicts = [judge(hop.exchange, hop.intent) for hop in hops]
+    verdicts = [misdirected(hop) or judge(hop.exchange, hop.intent) for hop in hops]
     working = {_target(hop) for hop, verdict in zip(hops, verdicts) if not verdict}
     has_open_fields = _has_open_fields(exchanges)
     for hop, verdict in zip(hops, verdicts):
@@ -97,15 +109,18 @@ def ways_through(question: Question, view: NodeView, request: Request) -> Iterat
                 _target(hop) in working or _target(hop) not in question.endpoints):
             verdict = conditional(verdict, branch, view)
         # A check knows the reason behind what the judge sees, such as the option that closes a node port.
-        causes = [*hop_causes(hop), *filter(None, [verdict])]
+        causes = [*hop_causes(hop), *filter(None, [verdict or _unknown_end(hop)])]
         stopping = [cause for cause in causes if cause.outcome != WORKS]
+        leaving = _leaving(hop)
         yield Way(_visit(hop, has_open_fields), min(stopping, key=lambda cause: cause.outcome != FAILS, default=None),
-                  [cause for cause in causes if cause.outcome == WORKS], hop.exchange.request.is_local, hop.next_node,
-                  _leaving(hop))
+                  [cause for cause in causes if cause.outcome == WORKS], hop.next_node, leaving,
+                  foreign_gateway(view, branch.route, leaving.destination))
 
 
 def _client_kind(question: Question, request: Request, from_node: bool) -> str:
-    if (request.destination, request.port) != (question.frontend.address, question.frontend.port):
+    frontend = question.frontend
+    if request.sender and (frontend.kind == POD or request[1:3] != (frontend.address, frontend.port)
+                           or (question.source.node and not frontend.service)):
         return OTHER_NODES
     if from_node:
         return NODE_ITSELF
@@ -118,15 +133,43 @@ def _hop(question: Question, view: NodeView, request: Request, client_kind: str,
     endpoint = endpoint_of(view, branch.packets, endpoints)
     # If the request is stopped before an endpoint is selected, any endpoint stands for it.
     typical = endpoint or next(iter(endpoints), None)
-    intent = Intent(view, question.frontend.service, endpoints if question.knows_endpoints else None, client_kind,
-                    question.frontend.kind,
+    intent = Intent(view, question.frontend.service, None if question.destination.endpoints is None else endpoints,
+                    client_kind, question.frontend.kind,
                     view.endpoint_kind(typical, address_number(typical.ip)) if typical else REMOTE_POD,
                     has_current_rules=True)
-    owner = question.node_with(_address(view, branch.packets.destination)) or (endpoint.node_name if endpoint else "")
+    address = _address(view, branch.packets.destination)
+    # The node of a pod translates its floating IP.
+    receiver = endpoint or (None if question.frontend.service or branch.original else typical)
+    owner = question.node_with(address) or (question.node_of(receiver) if receiver else "")
     following = question.node_with(branch.route.gateway if branch.route else "") or owner
     is_sent_on = exchange.works and not exchange.request.is_local and following != view.node_name
     return Hop(intent, exchange, sent, question.source.node if request.source == question.address else "", owner,
-               following if is_sent_on else "", request.sender)
+               following if is_sent_on else "", request.sender, question.source.pod,
+               question.destination.pods.get(address) if endpoint else None)
+
+
+def _leaves_cluster(hop: Hop) -> bool:
+    """Return whether a request goes on to a host that is on no known node."""
+    if hop.next_node or hop.destination_node or hop.exchange.request.is_local:
+        return False
+    route, routing = hop.exchange.request.branch.route, hop.view.rules.routing
+    # Each pod of Calico has a route of its own.
+    return not (route and routing and not route.gateway and route.network.endswith(("/32", "/128"))
+                and any(routing.links[name].kind == "veth" for name in route.interfaces if name in routing.links))
+
+
+def _unknown_end(hop: Hop) -> Cause | None:
+    """Return a cause if a request passes the last known node, and the rest of its way is needed for an answer."""
+    if not _leaves_cluster(hop):
+        return None
+    if intersect(hop.exchange.request.branch.packets.destination, hop.view.pod_networks) or hop.destination_pod:
+        return Cause(NOT_DIAGNOSED, f"requests go on to {_target(hop)}, a pod on no known node", outcome=UNKNOWN,
+                     fix="Check that a pod has this address. If so, add the Pod to the input, or nodeName to its "
+                     "EndpointSlice")
+    if hop.view.rules.routing is None:
+        return Cause(NOT_DIAGNOSED, f"the rules let requests to {_target(hop)} pass, but the node's route out of the "
+                     "cluster is unknown", outcome=UNKNOWN, fix="Save the routes of the node, too")
+    return None
 
 
 def _has_open_fields(exchanges: Sequence[Exchange]) -> bool:
@@ -161,4 +204,5 @@ def _visit(hop: Hop, has_open_fields: bool) -> Visit:
         only_interface(packets.in_interface) or "", only_interface(packets.out_interface) or "",
         branch.route.gateway if branch.route else "", branch.share, assumptions,
         [step for step in branch.all_steps() if not step.mismatch],
-        [step for end in hop.exchange.later[:1] for step in end.branch.all_steps()])
+        [step for end in hop.exchange.later[:1] for step in end.branch.all_steps()],
+        coverage_of(hop, _leaves_cluster(hop)))

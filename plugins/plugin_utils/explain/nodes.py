@@ -63,8 +63,14 @@ def open_node(question: Question, node: str, state: NodeState, given: ProxyParam
         detected, options = params, options_for(params, question.cluster, context)
     mode = detected.mode if detected.mode in (*MODES, IPVS) else mode_of_rules(state).name
     view, notes = read_view(context, mode, question.frontend.family, question.cluster, options,
-                            [*question.pools, *_routed_to_nodes(question, state)])
+                            [*question.pools, *_routed_to_nodes(question, state), *_named_pods(question)])
     return OpenedNode(view, [*notes, *missing_parts(state, view.rules)], [*findings, *node_findings(context, mode)])
+
+
+def _named_pods(question: Question) -> list[str]:
+    """Return the addresses of the pods in a question that has no service port to tell them."""
+    addresses = [*question.destination.pods, *(question.source.addresses if question.source.pod else ())]
+    return [] if question.frontend.service else [address for address in addresses if not question.node_with(address)]
 
 
 def _routed_to_nodes(question: Question, state: NodeState) -> list[str]:

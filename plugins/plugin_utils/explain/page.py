@@ -37,7 +37,9 @@ def render_answer(question: Question, answer: Answer) -> str:
 
 
 def _boxes(question: Question, path: Path) -> Iterator[Box]:
-    yield Box(question.source.title, [f"from {question.address or 'the node'}", f"to {question.frontend.title}"])
+    is_headless = len(question.destination.frontends) > 1 or question.destination.problem
+    yield Box(question.source.title, [f"from {question.address or 'the node'}",
+                                      f"to {question.destination.name if is_headless else question.frontend.title}"])
     problem = path.problem
     at = max(index for index, visit in enumerate(path.visits) if not problem or visit.node == problem.node)
     for index, visit in enumerate(path.visits):

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import WORKS, Cause
@@ -39,6 +39,8 @@ class Visit(NamedTuple):
     #: The rules that match.
     steps: Sequence[Step] = ()
     reply_steps: Sequence[Step] = ()
+    #: Whether each subject was checked. See ``diagnosis/coverage.py``.
+    coverage: Mapping[str, bool] = {}
 
 
 class Path(NamedTuple):
@@ -63,6 +65,12 @@ class Path(NamedTuple):
     def assumptions(self) -> list[tuple[str, bool | None]]:
         """Those of all visits, each with its node."""
         return [(f"{text} on {visit.node}", matches) for visit in self.visits for text, matches in visit.assumptions]
+
+    @property
+    def unchecked(self) -> list[tuple[str, str]]:
+        """The subjects that were not checked, each with its node."""
+        return [(subject, visit.node) for visit in self.visits
+                for subject, is_checked in visit.coverage.items() if not is_checked]
 
 
 def describe_step(step: Step | None) -> str:

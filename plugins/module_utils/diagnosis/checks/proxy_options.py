@@ -34,7 +34,7 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
         # Without an endpoint that is a pod, the networks of pods may be unknown, because Calico ignores pod CIDRs.
         yield from _cluster_cidr(hop.view) if hop.view.pod_endpoints else ()
     elif hop.intent.frontend_kind == NODE_PORT and hop.destination_node == hop.view.node_name and (
-            hop.sent.destination_port[0] == hop.intent.port.node_port):
+            hop.intent.port and hop.sent.destination_port[0] == hop.intent.port.node_port):
         yield from _node_port_addresses(hop.view)
 
 
