@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import in_pods, run_in
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import nft_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import read_network
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.rtnetlink import read_network
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection, family_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, union
