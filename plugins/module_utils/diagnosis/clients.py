@@ -32,6 +32,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 PODS, NODE_ITSELF, OUTSIDE, OTHER_NODES = "local pods", "the node", "outside", "other nodes"
 _POD_LINKS = ("veth", "bridge", "netkit")
 _FAR_AWAY = {IPV4: "198.51.100.199", IPV6: "2001:db8:ffff::199"}
+#: Nothing is sent there. Rules treat the networks for documentation as private, so these are addresses of the internet.
+INTERNET = {IPV4: "11.22.33.44", IPV6: "2a00:11:22::44"}
+#: Networks whose hosts are not reached from the internet.
+PRIVATE = {IPV4: ("10.0.0.0/8", "100.64.0.0/10", "169.254.0.0/16", "172.16.0.0/12", "192.168.0.0/16"),
+           IPV6: ("fc00::/7", "fe80::/10")}
 #: A failure counts if it concerns all of so many pods. A rule about a single pod is probably intended.
 _SAMPLE = 3
 

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
-from typing import TypeVar
+from typing import Any, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_checks import CHECKS
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import read_all_rules
@@ -50,7 +50,7 @@ def diagnose(found: Detection[ProxyParams], cluster: Cluster, context: RunContex
         if not cluster.ports[family] and not any((":" in text) == (family == IPV6) for text in networks):
             continue
         try:
-            view, notes = read_view(context, mode, family, cluster, options, pools, changing)
+            view, notes = read_view(context, mode, family, cluster, options, pools, changing, found.objects or ())
             findings += map(NOT_DIAGNOSED.finding, notes)
             findings += _family_findings(view, summary)
         except NetfilterError as error:
@@ -59,12 +59,13 @@ def diagnose(found: Detection[ProxyParams], cluster: Cluster, context: RunContex
 
 
 def read_view(context: RunContext, mode: str, family: str, cluster: Cluster, options: ProxyOptions,
-              pools: Iterable[str], changing: Collection[str] = ()) -> tuple[NodeView, list[str]]:
+              pools: Iterable[str], changing: Collection[str] = (),
+              objects: Sequence[Any] = ()) -> tuple[NodeView, list[str]]:
     """Return a node in one address family, and a note for each table that cannot be read. Raises ``NetfilterError``."""
     rules, notes = read_all_rules(context.node, family, [*options.local_addresses, *options.node_ips.values()])
     view = _VIEWS[mode]
     other_backend = () if view.mode.table else _other_backend(context, rules)
-    return view(context.node, rules, cluster, options, pools, other_backend, changing), notes
+    return view(context.node, rules, cluster, options, pools, other_backend, changing, objects), notes
 
 
 def node_findings(context: RunContext, mode: str = "") -> list[Finding]:

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from abc import ABC, abstractmethod
-from collections.abc import Collection, Iterable, Iterator
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
@@ -14,6 +14,10 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import WORKLOADS, Workloads
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, frontends_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import (
+    CniObjects,
+    read_cni_objects,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import ProxyMode
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE, is_of_service
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
@@ -81,11 +85,14 @@ class NodeView(ABC):
     mode: ProxyMode
 
     def __init__(self, state: NodeState, rules: RuleSet, cluster: Cluster, options: ProxyOptions,
-                 pools: Iterable[str], other_backend: Collection[str] = (), changing: Collection[str] = ()) -> None:
+                 pools: Iterable[str], other_backend: Collection[str] = (), changing: Collection[str] = (),
+                 objects: Sequence[Any] = ()) -> None:
         """``pools``: networks of pods besides those in the Nodes. ``other_backend``: tables that are not compared.
 
         ``changing``: the services that have changed while the node was read, as ``namespace/name``.
+        ``objects``: those of the cluster, with at least the Nodes and Calico's pools and blocks that were read.
         """
+        self.objects = objects
         self.state, self.rules, self.cluster, self.options = state, rules, cluster, options
         self.family, self.node_name = rules.family, options.node_name
         self._changing = changing
@@ -115,6 +122,11 @@ class NodeView(ABC):
     @abstractmethod
     def is_own(self, table: str, chain: str) -> bool:
         """Return whether the audit compares a chain with kube-proxy's desired state."""
+
+    @cached_property
+    def cni(self) -> CniObjects:
+        """What the objects of the cluster say about the pod network."""
+        return read_cni_objects(self.objects, self.family)
 
     @cached_property
     def workloads(self) -> Workloads:

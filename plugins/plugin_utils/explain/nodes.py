@@ -63,7 +63,8 @@ def open_node(question: Question, node: str, state: NodeState, given: ProxyParam
         detected, options = params, options_for(params, question.cluster, context)
     mode = detected.mode if detected.mode in (*MODES, IPVS) else mode_of_rules(state).name
     view, notes = read_view(context, mode, question.frontend.family, question.cluster, options,
-                            [*question.pools, *_routed_to_nodes(question, state), *_named_pods(question)])
+                            [*question.pools, *_routed_to_nodes(question, state), *_named_pods(question)],
+                            objects=question.objects)
     return OpenedNode(view, [*notes, *missing_parts(state, view.rules)], [*findings, *node_findings(context, mode)])
 
 

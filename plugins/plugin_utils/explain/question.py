@@ -24,6 +24,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.services import service_named, to_service
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.source import Source, find_source
 
+_NETWORK_KINDS = ("Node", "IPPool", "BlockAffinity")
+
 
 class Question(NamedTuple):
     """A connection to explain."""
@@ -37,6 +39,8 @@ class Question(NamedTuple):
     #: The networks of Calico's pools, if the input has them.
     pools: Sequence[str]
     notes: Sequence[str]
+    #: See ``NodeView.objects``.
+    objects: Sequence[Any] = ()
 
     @property
     def frontend(self) -> AskedFrontend:
@@ -87,7 +91,8 @@ def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "
         cluster = cluster._replace(ports={first.family: (first.service,)},
                                    endpoints={**cluster.endpoints, first.family: {first.service.key: endpoints}})
     return Question(source, destination, {endpoint.target: endpoint for endpoint in endpoints}, cluster,
-                    pool_networks(raw for raw in items if isinstance(raw, dict)), notes)
+                    pool_networks(raw for raw in items if isinstance(raw, dict)), notes,
+                    [raw for raw in items if isinstance(raw, dict) and raw.get("kind") in _NETWORK_KINDS])
 
 
 def _find_destination(lookup: Lookup) -> Destination:

@@ -1,0 +1,161 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds rules of the CNI plugin portmap whose pod is gone, and UDP flows that pass a host port by.
+
+The plugin appends the rules of a new pod. Kubernetes gives a host port to one pod at a time, so a second rule for the
+same port proves that one of them is left over, even if the pods have changed since they were read.
+"""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import POD, Pod
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, UNKNOWN, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.udp_flows import causes_on_hop, findings_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import COMPETING_NAT
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.flows import UDP_FLOWS, UdpFlows
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Step
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, single
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+
+_DELETE = "Delete the rule of the old pod. In iptables, delete the jump to its chain in CNI-HOSTPORT-DNAT"
+STALE_HOST_PORT = Code("stale-host-port", BROKEN,
+                       "the rule of a pod that is gone takes a host port from the pod that has it now", _DELETE)
+OLD_HOST_PORT = Code("old-host-port", NOTE, "a host port leads to an address that no known pod has", _DELETE)
+
+_IPTABLES_CHAIN, _NFT_TABLE, _NFT_CHAINS = "CNI-HOSTPORT-DNAT", " cni_hostport", ("hostip_hostports", "hostports")
+_MAPPING = re.compile(r"\b(tcp|udp|sctp) (?:--)?dport (\d+) .*?"
+                      r"(?:--to-destination|dnat (?:ip6? )?to) \[?([0-9a-f.:]+?)\]?:\d+(?: |$)")
+_HOST_IP = re.compile(r"(?:^|(?<!!) )(?:-d|daddr) ([0-9a-f.:]+)")
+_CONTAINER = re.compile(r'(?:id: \\"|comment ")(\w+)\\?"')
+
+
+class _Mapping(NamedTuple):
+    """One rule that translates a host port."""
+
+    protocol: str
+    port: int
+    #: Empty for all addresses of the node.
+    host_ip: str
+    target: str
+    #: Empty if the rule does not tell.
+    container: str
+    step: Step
+
+    @property
+    def title(self) -> str:
+        """Such as ``host port 53/udp``."""
+        return f"host port {self.port}/{self.protocol}"
+
+    def competes_with(self, other: _Mapping) -> bool:
+        """Return whether a rule of another pod matches some of the same packets."""
+        return self.target != other.target and not (self.container and self.container == other.container) and (
+            self.host_ip == other.host_ip or not (self.host_ip and other.host_ip))
+
+
+def _mappings(view: NodeView) -> list[_Mapping]:
+    """Return the rules in the order in which packets meet them."""
+    mappings = []
+    for table, model in view.rules.models.items():
+        jumps = ([(chain, "") for chain in _NFT_CHAINS] if table.endswith(_NFT_TABLE) else
+                 [(target_of(jump) or "", jump) for jump in model.chains.get(_IPTABLES_CHAIN, ())])
+        for chain, jump in dict(jumps).items():
+            for position, rule in enumerate(model.chains.get(chain, ()), 1):
+                if parts := _MAPPING.search(rule):
+                    host_ip, container = _HOST_IP.search(rule), _CONTAINER.search(jump or rule)
+                    mappings.append(_Mapping(
+                        parts[1], int(parts[2]), host_ip[1] if host_ip else "", parts[3],
+                        container[1] if container else "", Step("", table, chain, position, rule, effect=DNAT)))
+    return mappings
+
+
+def _by_port(view: NodeView) -> dict[tuple[str, int], list[_Mapping]]:
+    by_port: dict[tuple[str, int], list[_Mapping]] = {}
+    for mapping in _mappings(view):
+        by_port.setdefault((mapping.protocol, mapping.port), []).append(mapping)
+    return by_port
+
+
+def _causes(view: NodeView) -> Iterator[tuple[_Mapping, Cause]]:
+    """Yield the rules that get packets although their pod is gone, or may be."""
+    for mappings in _by_port(view).values():
+        for position, mapping in enumerate(mappings):
+            if not any(earlier.step.table == mapping.step.table and earlier.host_ip in ("", mapping.host_ip)
+                       for earlier in mappings[:position]) and (cause := _cause(view, mapping, mappings)):
+                yield mapping, cause
+
+
+def _cause(view: NodeView, mapping: _Mapping, of_port: Sequence[_Mapping]) -> Cause | None:
+    is_routed = _is_routed(view, mapping)
+    if is_routed and _pod_of(view, mapping):
+        return None
+    # An earlier rule for one address only takes that address from this one.
+    others = [other for other in of_port if other.competes_with(mapping) and _is_routed(view, other) and (
+        other.step.table != mapping.step.table or of_port.index(other) > of_port.index(mapping))]
+    if not others:
+        if is_routed and (POD not in view.workloads.kinds or not contains(view.pod_networks,
+                                                                          address_number(mapping.target))):
+            return None
+        return Cause(OLD_HOST_PORT, f"{mapping.title} leads to {mapping.target}, which is no known pod with this port,",
+                     mapping.step, "by", UNKNOWN if is_routed else FAILS)
+    current = next((other for other in others if _pod_of(view, other)), others[-1])
+    pod = _pod_of(view, current)
+    owner = f"the pod {pod.title} ({current.target})" if pod else current.target
+    if current.step.table != mapping.step.table:
+        return Cause(COMPETING_NAT, f"{mapping.title} leads to {owner}, or to {mapping.target}", mapping.step, "by",
+                     UNKNOWN, fix=_DELETE)
+    return Cause(STALE_HOST_PORT, f"{mapping.title} does not reach {owner}, but {mapping.target}, where an earlier pod "
+                 "was,", mapping.step, "because of")
+
+
+def _pod_of(view: NodeView, mapping: _Mapping) -> Pod | None:
+    """Return the pod that has the address and the host port of a rule. Another pod may have reused the address."""
+    return next((pod for pod in view.workloads.pods if mapping.target in pod.addresses and any(
+        (port.protocol, port.host_port) == (mapping.protocol, mapping.port) for port in pod.ports)), None)
+
+
+def _is_routed(view: NodeView, mapping: _Mapping) -> bool:
+    """Return False if the routes prove that no pod of this node has the address."""
+    route = view.rules.routing.route_to(single(address_number(mapping.target))) if view.rules.routing else None
+    return route is None or (route.type == UNICAST and not route.network.endswith("/0"))
+
+
+def _of_family(view: NodeView) -> Iterator[Finding]:
+    return (cause.finding() for _mapping, cause in _causes(view))
+
+
+def _of_hop(hop: Hop) -> Iterator[Cause]:
+    step = next((step for step in hop.exchange.request.branch.all_steps() if step.effect == DNAT), None)
+    return (cause for mapping, cause in (_causes(hop.view) if step else ()) if step and (
+        (step.table, step.chain, step.position) == (mapping.step.table, mapping.step.chain, mapping.step.position)))
+
+
+def _stale_flows(view: NodeView) -> Iterator[tuple[str, UdpFlows]]:
+    """Yield the flows to a host port that follow none of its rules."""
+    by_port = _by_port(view)
+    for flows in view.state.read(UDP_FLOWS[view.family]):
+        mappings = [mapping for mapping in by_port.get(("udp", flows.port), ())
+                    if mapping.host_ip in ("", flows.address)]
+        address = address_number(flows.address)
+        # Other local addresses may belong to a DNS cache or to a service, whose rules come first.
+        is_published = contains(view.rules.local, address) and (
+            contains(view.node_addresses, address) or any(mapping.host_ip for mapping in mappings))
+        if mappings and is_published and all(mapping.target != flows.target for mapping in mappings) and (
+                not view.is_programmed(address_number(flows.target))):
+            yield mappings[0].title, flows
+
+
+CHECK = Check("host ports", of_family=_of_family, of_hop=_of_hop, needs_pod_routes=False)
+FLOWS_CHECK = Check("UDP flows of host ports", [UDP_FLOWS], of_family=lambda view: findings_of(_stale_flows(view)),
+                    of_hop=lambda hop: causes_on_hop(hop, _stale_flows(hop.view)),
+                    applies=lambda view: any(mapping.protocol == "udp" for mapping in _mappings(view)))

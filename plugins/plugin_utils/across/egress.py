@@ -1,0 +1,60 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds nodes that treat the requests of pods to the outside unlike the other nodes."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterator, Mapping
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.egress import (
+    KEPT,
+    MASQUERADED,
+    STOPPED,
+    TOPIC,
+    Egress,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.masquerading import (
+    MASQUERADE_MISSING,
+    POD_ADDRESS_KEPT,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.across.check import AcrossCheck, Summaries
+
+#: Chains of programs that run on each node with the same settings. One node with such a rule shows what is meant.
+_CLUSTER_WIDE = re.compile(r"FLANNEL-|postrtg|CNI-|masq_checks|IP-MASQ|KIND-MASQ|WEAVE|ANTREA-|AWS-SNAT")
+
+
+def _run(summaries: Summaries) -> Iterator[tuple[str, Finding]]:
+    for family in FAMILIES:
+        nodes = summaries.facts(TOPIC, family, lambda fields: Egress(*fields))
+        yield from _stopped(nodes)
+        yield from _not_masqueraded(nodes)
+
+
+def _stopped(nodes: Mapping[str, Egress]) -> Iterator[tuple[str, Finding]]:
+    stopped = {node: egress for node, egress in nodes.items() if egress.state == STOPPED}
+    for node, egress in stopped.items():
+        # A few nodes with a way out can be the gateways of a closed cluster.
+        if 2 * len(stopped) <= len(nodes):
+            yield node, BLOCKED.finding(f"unlike on other nodes, pods cannot reach the outside: {egress.evidence}")
+        else:
+            yield node, RESTRICTED.finding(f"pods cannot reach the outside: {egress.evidence}")
+
+
+def _not_masqueraded(nodes: Mapping[str, Egress]) -> Iterator[tuple[str, Finding]]:
+    masquerading = [egress for egress in nodes.values() if egress.state == MASQUERADED]
+    kept = {node: egress for node, egress in nodes.items() if egress.state == KEPT}
+    by_cni = [egress for egress in masquerading if _CLUSTER_WIDE.match(egress.chain)]
+    for node, egress in kept.items():
+        if by_cni or len(masquerading) > len(kept):
+            yield node, MASQUERADE_MISSING.finding(f"{egress.evidence}. Other nodes masquerade them")
+        elif egress.chain or egress.has_overlay:
+            yield node, POD_ADDRESS_KEPT.finding(egress.evidence)
+
+
+CHECK = AcrossCheck("pods to the outside", _run)
