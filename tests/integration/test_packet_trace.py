@@ -105,6 +105,13 @@ def test_all_nftables_tables_are_evaluated(nft_node: Node, table: str) -> None:
     assert end["cause"]["text"] == f"replies are rejected by the rule `tcp sport 80 reject` in chain c of table {table}"
 
 
+def test_only_a_certain_drop_gets_the_advice_to_accept(nft_node: Node) -> None:
+    for rule, advice in ((("-m", "limit", "--limit", "9/s"), "Check what the named rule does"), ((), "Accept this")):
+        nft_node.iptables("-I", "FORWARD", *rule, "-j", "DROP")
+        [cause] = filter(None, (end["cause"] for end in trace(nft_node, source="10.244.3.3")["ends"]))
+        assert cause["fix"].startswith(advice)
+
+
 def test_nftables_mode(nft_agent: Agent) -> None:
     one = nft_agent.node
     nft = {"mode": "nftables", "layout": "1.37"}

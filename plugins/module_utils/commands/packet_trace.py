@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import missing_parts, read_all_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNCERTAIN, Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import drop_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable, short_repr
@@ -50,6 +50,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     only,
     single,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import UNKNOWN
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, protocol_number
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.ends import Ending, end_data, trace_summary
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.tree import trace_tree
@@ -108,16 +109,19 @@ def _trace(node: NodeState, options: TraceOptions) -> dict[str, Any]:
     if len(exchanges) > _MOST_ENDS:
         raise TraceLimitError(f"{_MOST_ENDS} ends")
     causes = [None if exchange.works else drop_of(exchange) for exchange in exchanges]
+    # The shares exceed 100 % if the ways differ by a condition or a field that is open.
+    is_open = not all(causes) and sum(exchange.request.branch.share for exchange in exchanges) > 1.001
     endings = [Ending.of(rules, exchange, packets, cause.evidence if cause else "")
                for exchange, cause in zip(exchanges, causes)]
     return {"changed": False, "notes": notes, "summary": list(map(printable, trace_summary(rules, endings))),
             "tree": trace_tree(rules, endings),
-            "ends": [{**end_data(rules, exchange), "cause": cause and _cause_data(cause)}
+            "ends": [{**end_data(rules, exchange),
+                      "cause": cause and _cause_data(cause, is_open or exchange.last.verdict == UNKNOWN)}
                      for exchange, cause in zip(exchanges, causes)]}
 
 
-def _cause_data(cause: Cause) -> dict[str, str]:
-    return {"code": cause.code.name, "text": cause.evidence, "fix": cause.code.fix,
+def _cause_data(cause: Cause, is_uncertain: bool) -> dict[str, str]:
+    return {"code": cause.code.name, "text": cause.evidence, "fix": (UNCERTAIN if is_uncertain else cause.code).fix,
             "table": cause.step.table if cause.step else "", "chain": cause.step.chain if cause.step else "",
             "direction": "reply" if cause.in_reply else "request"}
 

@@ -33,8 +33,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.destination 
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import Target, canonical, family_at
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import (
+    guess_node,
+    is_in_disabled_pool,
     is_within,
-    node_with_pod_cidr,
     objects_of,
     pod_at,
     running_pods,
@@ -102,10 +103,9 @@ def to_address(lookup: Lookup) -> Destination:
     if any(other.cluster_ip == address for other in owners) or is_within(
             address, (network.text for network in cluster.service_cidrs)):
         return _at_host(lookup, UNUSED_IP, f"the {UNUSED_IP}", port)
-    node, cidr = node_with_pod_cidr(address, lookup.nodes)
-    if node:
-        lookup.notes.append(f"{address} is taken for a pod on {node}, whose pod CIDR is {cidr}")
-    if node or is_within(address, pool_networks(raw for raw in lookup.items if isinstance(raw, dict))):
+    node = guess_node(address, lookup.nodes, lookup.items, lookup.notes)
+    if node or (is_within(address, pool_networks(raw for raw in lookup.items if isinstance(raw, dict)))
+                and not is_in_disabled_pool(address, lookup.items)):
         return _at_host(lookup, POD, "a pod", port, node)
     return _at_host(lookup, OUTSIDE_HOST, "a host outside the cluster", port)
 

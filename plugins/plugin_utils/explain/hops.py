@@ -50,8 +50,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.direct impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.gateways import foreign_gateway
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import with_port
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Visit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import is_in_disabled_pool
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.unchecked import coverage_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.unchecked import coverage_of, unread_rules
 
 _OPEN_FIELDS = "the source address or an interface"
 #: A port that Linux gives to clients. If it were left open, each rule that closes a port could match the reply.
@@ -101,7 +102,7 @@ def ways_through(question: Question, view: NodeView, request: Request) -> Iterat
     hops = [_hop(question, view, request, client_kind, sent, exchange) for exchange in exchanges]
     verdicts = [misdirected(hop) or judge(hop.exchange, hop.intent) for hop in hops]
     working = {_target(hop) for hop, verdict in zip(hops, verdicts) if not verdict}
-    has_open_fields = _has_open_fields(exchanges)
+    has_open_fields, unread = _has_open_fields(exchanges), unread_rules(view)
     for hop, verdict in zip(hops, verdicts):
         branch = hop.exchange.request.branch
         # That other endpoints are reached does not make the failure of this one uncertain.
@@ -109,7 +110,7 @@ def ways_through(question: Question, view: NodeView, request: Request) -> Iterat
                 _target(hop) in working or _target(hop) not in question.endpoints):
             verdict = conditional(verdict, branch, view)
         # A check knows the reason behind what the judge sees, such as the option that closes a node port.
-        causes = [*hop_causes(hop), *filter(None, [verdict or _unknown_end(hop)])]
+        causes = [*hop_causes(hop), *filter(None, [verdict or _unknown_end(hop) or unread])]
         stopping = [cause for cause in causes if cause.outcome != WORKS]
         leaving = _leaving(hop)
         yield Way(_visit(hop, has_open_fields), min(stopping, key=lambda cause: cause.outcome != FAILS, default=None),
@@ -162,7 +163,9 @@ def _unknown_end(hop: Hop) -> Cause | None:
     """Return a cause if a request passes the last known node, and the rest of its way is needed for an answer."""
     if not _leaves_cluster(hop):
         return None
-    if intersect(hop.exchange.request.branch.packets.destination, hop.view.pod_networks) or hop.destination_pod:
+    destination = hop.exchange.request.branch.packets.destination
+    if hop.destination_pod or (only(destination) is not None and intersect(destination, hop.view.pod_networks)
+                               and not is_in_disabled_pool(_address(hop.view, destination), hop.view.objects)):
         return Cause(NOT_DIAGNOSED, f"requests go on to {_target(hop)}, a pod on no known node", outcome=UNKNOWN,
                      fix="Check that a pod has this address. If so, add the Pod to the input, or nodeName to its "
                      "EndpointSlice")

@@ -11,9 +11,10 @@ from ipaddress import ip_address, ip_network
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import read_cni_objects
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Node
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.fields import ProxyObject
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import canonical
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import canonical, family_at
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.pods import parse_pod
 
 
@@ -66,6 +67,29 @@ def pods_behind(slices: Iterable[Any], items: Iterable[Any]) -> dict[str, Pod]:
     objects = {(pod.namespace, pod.name): pod for pod in running_pods(
         item.raw for item in objects_of("Pod", items) if (item.namespace, item.name) in names)}
     return {address: objects.get((pod.namespace, pod.name), pod) for pod in named for address in pod.addresses}
+
+
+def node_with_block(address: str, items: Iterable[Any]) -> tuple[str, str]:
+    """Return the node to which Calico has given the block of an address, and that block; else empty texts."""
+    blocks = read_cni_objects((raw for raw in items if isinstance(raw, dict)), family_at(address)).blocks
+    return next(((node, block) for node, networks in blocks.items() for block in networks
+                 if is_within(address, [block])), ("", ""))
+
+
+def guess_node(address: str, nodes: Mapping[str, Node], items: Iterable[Any], notes: list[str]) -> str:
+    """Return the node of a pod that no object names, and note the reason; empty if the address is not for pods."""
+    for what, (node, network) in (("block", node_with_block(address, items)),
+                                  ("pod CIDR", node_with_pod_cidr(address, nodes))):
+        if node:
+            notes.append(f"{address} is taken for a pod on {node}, whose {what} is {network}")
+            return node
+    return ""
+
+
+def is_in_disabled_pool(address: str, items: Iterable[Any]) -> bool:
+    """Return whether an address is in a pool that gives no addresses to pods. Such pools exempt hosts from NAT."""
+    pools = read_cni_objects((raw for raw in items if isinstance(raw, dict)), family_at(address)).pools
+    return is_within(address, (pool.network for pool in pools if pool.is_disabled))
 
 
 def node_with_pod_cidr(address: str, nodes: Mapping[str, Node]) -> tuple[str, str]:

@@ -20,7 +20,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.destination 
     read_newest,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import Names, family_at
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import node_with_pod_cidr, pod_named
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import (
+    node_with_block,
+    node_with_pod_cidr,
+    pod_named,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.services import service_named, to_service
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.source import Source, find_source
 
@@ -63,7 +67,8 @@ class Question(NamedTuple):
 
     def node_of(self, endpoint: Endpoint) -> str:
         """Return the node of an endpoint; empty if it has none or that is not known. Calico ignores pod CIDRs."""
-        return endpoint.node_name or ("" if self.pools else node_with_pod_cidr(endpoint.ip, self.nodes)[0])
+        return endpoint.node_name or (node_with_block(endpoint.ip, self.objects) if self.pools
+                                      else node_with_pod_cidr(endpoint.ip, self.nodes))[0]
 
     def addresses_of(self, node: str) -> list[str]:
         """Return the addresses of a node in the family of the connection, the primary one first."""

@@ -12,7 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Node
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import Names, family_at, identifies_host
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import node_with_pod_cidr, pod_at, pod_named
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import guess_node, pod_at, pod_named
 
 
 class Source(NamedTuple):
@@ -57,7 +57,4 @@ def _by_address(address: str, items: Sequence[Any], nodes: Mapping[str, Node], n
             return Source(f"node {node.name}", node.name, [address])
     if pod := pod_at(address, items):
         return Source(f"pod {pod.title}", pod.node, [address], pod)
-    node_name, cidr = node_with_pod_cidr(address, nodes)
-    if node_name:
-        notes.append(f"{address} is taken for a pod on {node_name}, whose pod CIDR is {cidr}")
-    return Source(address, node_name, [address])
+    return Source(address, guess_node(address, nodes, items, notes), [address])

@@ -90,7 +90,8 @@ class LaterPackets:
         opened = _Flow(self._first, request.connection_mark)
         for reply, answered in self._follow(request, opened, True, TCP_FLAGS["SYN"]):
             if reply.verdict != ACCEPT:
-                yield (reply,)
+                if not self._needs_rare_port(reply):
+                    yield (reply,)
                 continue
             for third, flow in self._follow(reply.branch, answered, False):
                 if third.verdict != ACCEPT or (not self._is_tcp and flow == opened._replace(is_answered=True)):
@@ -99,6 +100,12 @@ class LaterPackets:
                 for fourth, _flow in self._follow(third.branch, flow, True):
                     last = third.branch._replace(share=fourth.branch.share, assumptions=fourth.branch.assumptions)
                     yield (reply, End(ACCEPT, last)) if fourth.verdict == ACCEPT else (fourth,)
+
+    def _needs_rare_port(self, reply: End) -> bool:
+        """Return whether a reply is lost only if masquerading picks one of a few ports, such as that of a tunnel."""
+        picked, hit = (sum(end - first for first, end in zip(ports[::2], ports[1::2]))
+                       for ports in (self._received.source_port, reply.branch.entered.destination_port))
+        return only(self._sent.source_port) is not None and hit * 10_000 < picked
 
     def _follow(self, earlier: Branch, flow: _Flow, from_server: bool, flags: int = 0) -> Iterator[tuple[End, _Flow]]:
         """Yield the ends of the next packet. ``flags``: those of TCP besides ACK."""
