@@ -100,6 +100,11 @@ def to_address(lookup: Lookup) -> Destination:
     if owners:
         lookup.notes.append(f"No Service has this port. The address {address} has: " + ", ".join(
             f"{other.name} {other.port}/{other.key.protocol}" for other in owners))
+    for item in () if owners else objects_of("Service", lookup.items):
+        spec = item.mapping(item.raw, "spec", "spec")
+        if address in (spec.get("clusterIP"), *item.texts(spec, "clusterIPs", "spec.clusterIPs")):
+            raise lookup.target.error(f"{address} is the cluster IP of {item.namespace}/{item.name}, which gets no "
+                                      "rules from kube-proxy. The Service has no ports, or belongs to another proxy")
     if any(other.cluster_ip == address for other in owners) or is_within(
             address, (network.text for network in cluster.service_cidrs)):
         return _at_host(lookup, UNUSED_IP, f"the {UNUSED_IP}", port)

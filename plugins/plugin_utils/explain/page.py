@@ -49,9 +49,10 @@ def _boxes(question: Question, path: Path) -> Iterator[Box]:
     if path.endpoint:
         # A path is not followed beyond a node that stops the reply.
         arrives = not problem or (problem.cause.in_reply and any(
-            one.node_name == problem.node and path.endpoint.split()[-1] == one.target
-            for one in question.endpoints.values()))
-        yield Box("endpoint", path.endpoint.split(), "" if arrives else _UNREACHED, arrives, arrives)
+            question.node_of(endpoint) in (problem.node, "") and path.endpoint.split()[-1] == endpoint.target
+            for endpoint in question.endpoints.values()))
+        yield Box("endpoint" if question.frontend.service or is_headless else "destination",
+                  path.endpoint.split(), "" if arrives else _UNREACHED, arrives, arrives)
 
 
 def _lines(visit: Visit, problem: Problem | None) -> Iterator[str]:
