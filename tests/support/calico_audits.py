@@ -11,6 +11,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce impor
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, audit_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads
 
 CALICO_MODULES = ("calico_masq", "floating_ip", "service_loop_block")
 
@@ -22,7 +23,8 @@ def request_for(items, modules, **options):
     return AuditRequest({name: {**values, "cluster": "cluster.json", "cluster_sha256": "0"}
                          for name, values in params.items()},
                         {"0": compress_items(with_markers(reduce_objects(items), kinds_read(items)))},
-                        [name for name in modules if name != "kube_nat_chains"])
+                        [name for name in modules if name != "kube_nat_chains"],
+                        workloads=ClusterWorkloads(items).of_node(options["node_name"]))
 
 
 def findings_in(response):

@@ -89,6 +89,9 @@ class Workloads(NamedTuple):
     age: float = 0
     #: Empty for the whole cluster.
     node: str = ""
+    #: For a node, the selectors of the Services in the namespaces of its policies, by ``namespace/name``. They tell
+    #: some labels of the pods on other nodes.
+    selectors: Mapping[str, Mapping[str, str]] = {}
 
     @classmethod
     def from_json(cls, value: Sequence[Any]) -> Workloads:

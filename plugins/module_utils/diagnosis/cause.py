@@ -43,6 +43,8 @@ class Cause(NamedTuple):
     in_reply: bool = False
     #: More specific than the fix of the code; usually empty.
     fix: str = ""
+    #: The network policies that deny the connection, each with its direction.
+    policies: tuple[str, ...] = ()
 
     @property
     def evidence(self) -> str:

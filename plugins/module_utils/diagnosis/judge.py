@@ -8,7 +8,6 @@ Audit, explain and readiness all use :func:`judge`, so they give one outage the 
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
@@ -26,6 +25,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends 
     NODE_PORT,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED, Intent, endpoint_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_drops import calico_drop
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import (
+    NETWORK_POLICY as NETWORK_POLICY,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import denied, is_policy_engine
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import (
     REDIRECTED,
     undelivered,
@@ -33,7 +37,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rule
     unmasqueraded,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import OTHER_HOST, REMOTE_POD, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, DRIFT, NOTE, WARNING, Code
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, DRIFT, WARNING, Code
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
@@ -53,32 +57,25 @@ OLD_RULES = Code(
 COMPETING_NAT = Code(
     "competing-nat", WARNING, "two nat chains with the same priority translate differently. The kernel does not show "
     "their order", "Delete the nat rules that are out of date")
-NETWORK_POLICY = Code(
-    "network-policy", NOTE, "the chains of a NetworkPolicy engine deny the clients that were traced. `explain` checks "
-    "a particular pod", "If this is not intended, allow the connection in a NetworkPolicy")
-
-#: Chains and tables of programs that enforce NetworkPolicies. Chains with _policy_ are those of firewalld.
-_POLICY_CHAIN = re.compile(r"cali-|KUBE-(?:POD-FW|NWPLCY|ROUTER)|WEAVE-NPC|CILIUM|AZURE-NPM|ANTREA-POL|MULTI-"
-                           r"|(?!.*_policy_).*(?i:policy|netpol)")
-_POLICY_TABLE = re.compile(r"calico|kube-router|network-?polic")
 
 
-def judge(exchange: Exchange, intent: Intent | None = None) -> Cause | None:
+def judge(exchange: Exchange, intent: Intent | None = None, view: NodeView | None = None) -> Cause | None:
     """Return why one way of a connection fails or may fail on a node; None if it passes.
 
-    Without ``intent``, the packets need not be for a Service, and only have to get through.
+    Without ``intent``, the packets need not be for a Service, and only have to get through. The names of
+    policies and pods then need ``view``.
     """
     if intent is None:
-        return _failure(exchange, may_be_intended=False)
+        return _failure(exchange, view, may_be_intended=False)
     if intent.port is None:
-        return _failure(exchange, intent.client_kind == OUTSIDE or intent.endpoint_kind == OTHER_HOST)
+        return _failure(exchange, intent.view, intent.client_kind == OUTSIDE or intent.endpoint_kind == OTHER_HOST)
     view, branch, is_current = intent.view, exchange.request.branch, intent.has_current_rules
     steps = branch.all_steps()
     foreign = [step for step in steps if step.position and not view.is_own(step.table, step.chain)]
     return ((unknown_translation(exchange, intent) if is_current else None)
             or _wrong_destination(branch, intent, steps, foreign)
             or (undelivered(exchange, intent) if is_current else None)
-            or _failure(exchange, _may_be_intended(exchange, intent))
+            or _failure(exchange, view, _may_be_intended(exchange, intent), intent.port.is_essential)
             or _kept_source(branch, intent, foreign)
             or (unmasqueraded(exchange, intent) if is_current else None)
             or _foreign_source(view, branch, foreign))
@@ -106,15 +103,15 @@ def conditional(cause: Cause, branch: Branch, view: NodeView) -> Cause:
                           text=f"depending on {' and '.join(conditions[:2]) or 'port and interface'}, {cause.text}")
 
 
-def _failure(exchange: Exchange, may_be_intended: bool) -> Cause | None:
+def _failure(exchange: Exchange, view: NodeView | None, may_be_intended: bool,
+             is_essential: bool = False) -> Cause | None:
     if exchange.works:
         return None
     cause, step = drop_of(exchange), exchange.deciding_step
     if exchange.last.verdict == rules.UNKNOWN:
         return cause._replace(code=UNCERTAIN, outcome=UNKNOWN)
-    if cause.code == BLOCKED and (_POLICY_CHAIN.match(step.chain) or _POLICY_TABLE.search(step.table)):
-        return cause._replace(code=NETWORK_POLICY, preposition="",
-                              text=f"a network policy stops the {'reply' if cause.in_reply else 'request'}")
+    if cause.code == BLOCKED and is_policy_engine(step):
+        cause = calico_drop(cause, view, exchange, is_essential) or denied(cause, view, exchange)
     if may_be_intended and cause.code in (BLOCKED, NO_ROUTE):
         return cause._replace(code=RESTRICTED)
     return cause

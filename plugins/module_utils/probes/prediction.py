@@ -10,7 +10,8 @@ from threading import Lock
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import read_all_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import NETWORK_POLICY, judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import NETWORK_POLICY
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (

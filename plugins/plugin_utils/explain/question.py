@@ -28,7 +28,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.services import service_named, to_service
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.source import Source, find_source
 
-_NETWORK_KINDS = ("Node", "IPPool", "BlockAffinity")
+_NETWORK_KINDS = ("Node", "IPPool", "BlockAffinity", "BGPConfiguration", "FelixConfiguration")
 
 
 class Question(NamedTuple):

@@ -132,12 +132,21 @@ class ClusterWorkloads:
             by_namespace.setdefault(policy.namespace, []).append(policy)
         return by_namespace
 
+    @cached_property
+    def _selectors_by_namespace(self) -> dict[str, dict[str, Mapping[str, str]]]:
+        by_namespace: dict[str, dict[str, Mapping[str, str]]] = {}
+        for (namespace, name), selection in self.selections.items():
+            by_namespace.setdefault(namespace, {})[f"{namespace}/{name}"] = selection.selector
+        return by_namespace
+
     def of_node(self, node: str) -> Workloads:
         """Return the pods and host endpoints of a node, the namespaces of the pods, and the policies for these."""
         cluster, pods = self.all, self.pods_by_node.get(node, [])
         names = sorted({pod.namespace for pod in pods})
         return cluster._replace(
             node=node, pods=pods,
+            selectors={title: selector for name in names if name in self._policies_by_namespace
+                       for title, selector in self._selectors_by_namespace.get(name, {}).items()},
             namespaces={name: cluster.namespaces[name] for name in names if name in cluster.namespaces},
             policies=[policy for name in ("", *names) for policy in self._policies_by_namespace.get(name, ())],
             host_endpoints=[endpoint for endpoint in cluster.host_endpoints if endpoint.spec.get("node") == node])

@@ -19,7 +19,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.s
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
 
-DNS_DOWN = Code("dns-down", BROKEN, "the DNS Service of the cluster has no ready endpoint that the node may use",
+DNS_DOWN = Code("dns-down", BROKEN, "the DNS Service of the cluster has no ready endpoint that the node may use, or "
+                "a network policy keeps all pods from it",
                 "Check the pods of the DNS Service: kubectl get pods -A -l k8s-app=kube-dns")
 
 

@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import INTERNET, Client, host_in
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import OUTSIDE_HOST
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import NETWORK_POLICY, judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.masquerading import (
     MASQUERADE_MISSING,
     POD_ADDRESS_KEPT,
@@ -27,6 +27,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.masqueradi
     source_cause,
     unrouted_pod,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import NETWORK_POLICY
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Fact
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
@@ -83,7 +84,8 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
     causes = [result.cause for result in results if result.cause]
     yield from (cause.finding() for cause in causes if cause.code == POD_OUTSIDE_POOLS)
     if any(cause.code == NETWORK_POLICY for cause in causes):
-        yield NETWORK_POLICY.finding("a NetworkPolicy keeps some pods from hosts outside the cluster")
+        yield NETWORK_POLICY.finding("a NetworkPolicy keeps some pods from hosts outside the cluster",
+                                     sorted({policy for cause in causes for policy in cause.policies}))
     # A rule that exempts single pods is intended.
     masquerading = {pool_of(view, pod.address) for pod, cause in results if cause and cause.code == POD_MASQUERADED}
     yield from (cause.finding() for pod, cause in results
@@ -164,7 +166,7 @@ def _cause(view: NodeView, exchange: Exchange) -> Cause | None:
     if exchange.works:
         # A proxy may take the requests.
         return None if exchange.request.is_local else source_cause(view, exchange.request.branch)
-    cause = judge(exchange)
+    cause = judge(exchange, view=view)
     return cause if cause and cause.code in (BLOCKED, NETWORK_POLICY) else None
 
 

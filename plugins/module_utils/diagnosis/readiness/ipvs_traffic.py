@@ -17,8 +17,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients im
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED, NO_ROUTE
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import NETWORK_POLICY, judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import NETWORK_POLICY
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
     Switch,
     SwitchCheck,

@@ -1,0 +1,185 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds network policies that cut pods off the DNS of the cluster.
+
+Single pods can be isolated on purpose, so that is a warning. Nobody means to take the DNS from all pods.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import WORKS, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.cluster_dns import DNS_DOWN
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.felix_chains import UPLINK, forward_drop
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import Client
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import (
+    LocalPod,
+    calico_name,
+    calico_tables,
+    local_pods,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import (
+    INGRESS,
+    NETWORK_POLICY,
+    Denial,
+    denial_of,
+    is_policy_engine,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import LOCAL_POD, Delivery, NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
+    Exchange,
+    arrival_interface,
+    connect,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
+    interface_names,
+    intersect,
+    single,
+    subtract,
+    union,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+
+DNS_DENIED = Code("dns-denied", WARNING, "a network policy keeps some pods from the DNS of the cluster",
+                  "Allow UDP and TCP port 53 between these pods and the DNS pods, unless they need no names")
+_FIX_FOR_ALL = "Allow UDP and TCP port 53 from all pods to the DNS pods, or exclude these from the policy"
+#: The number of DNS pods that each pod tries, and of pods of other nodes that try a DNS pod of this one.
+_MOST_SERVERS, _MOST_REMOTE_PODS = 3, 50
+_POLICY_CHAINS = ("cali-pi-", "cali-po-", "filter-cali-pi-", "filter-cali-po-", "KUBE-POD-FW")
+#: Each server with the rules that lead to it.
+_Servers = Sequence[tuple[Delivery, RuleSet]]
+
+
+def _of_family(view: NodeView) -> Iterator[Finding]:
+    deliveries = [delivery for delivery in view.deliveries if delivery.port.is_cluster_dns
+                  and (delivery.frontend_kind, delivery.port.key.protocol) == (CLUSTER_IP, "udp")]
+    is_changing = any(view.is_changing(delivery.port) for delivery in deliveries)
+    if not deliveries or is_changing or _has_cache(view, deliveries):
+        return
+    deliveries.sort(key=lambda delivery: delivery.endpoint_kind != LOCAL_POD)
+    servers = [(delivery, view.rules_for(delivery)) for delivery in deliveries[:_MOST_SERVERS]]
+    for delivery, rules in servers:
+        if delivery.endpoint_kind == LOCAL_POD:
+            findings = list(_from_other_nodes(view, delivery, rules))
+            yield from findings
+            if any(finding.code == DNS_DOWN.name for finding in findings):
+                return
+    yield from _from_local_pods(view, servers, {delivery.endpoint.ip for delivery in deliveries})
+
+
+def _has_cache(view: NodeView, deliveries: Sequence[Delivery]) -> bool:
+    """Return whether the node has a DNS cache. Pods then need not reach the DNS pods."""
+    links = view.rules.routing.links if view.rules.routing else view.state.link_addresses()
+    return "nodelocaldns" in links or (not view.mode.binds_cluster_ips and any(
+        intersect(view.rules.local, single(delivery.values[0])) for delivery in deliveries))
+
+
+def _from_local_pods(view: NodeView, servers: _Servers, own: set[str]) -> Iterator[Finding]:
+    """Trace each pod to the servers. Of the pods with the same policies, one that passes stands for all."""
+    pods = [local for local in local_pods(view) if local.address not in own and (
+        local.pod.is_settled if local.pod else not view.workloads.pods)]
+    passing: set[object] = set()
+    denials: list[tuple[LocalPod, Denial]] = []
+    for local in pods:
+        key = _policies_of(view, local)
+        if key not in passing:
+            client = Client(network_ranges(local.address), interface_names(local.interface))
+            if (denial := _denial_at_all(view, servers, client)) is not None:
+                denials.append((local, denial))
+            else:
+                passing.add(key)
+    namespaces = {local.pod.namespace for local, _denial in denials if local.pod}
+    # The policies of one namespace, or of a node that has only one, can be meant that way.
+    is_total = len(denials) == len(pods) and len(namespaces) > 1 and all(
+        any("/" not in policy for policy in denial.policies) for _local, denial in denials)
+    for local, denial in denials:
+        yield _cause(denial, "no pod of this node" if is_total else "").finding([local.title])
+
+
+def _policies_of(view: NodeView, local: LocalPod) -> object:
+    """Return what pods have in common whose packets meet the same policies and profiles."""
+    models = [(view.rules.models[table], f"{prefix}fw-{local.interface}")
+              for table, prefix in calico_tables(view).items()]
+    return tuple(target for model, chain in models for rule in model.chains.get(chain, ())
+                 for target in model.targets(rule) if calico_name(target or "")) or local.address
+
+
+def _denial_at_all(view: NodeView, servers: _Servers, client: Client) -> Denial | None:
+    denial = None
+    for delivery, rules in servers:
+        exchange = _denied_way(view, rules, client, delivery.values[:2])
+        if exchange is None:
+            return None
+        denial = denial_of(view, exchange)
+    return denial
+
+
+def _denied_way(view: NodeView, rules: RuleSet, client: Client, destination: tuple[int, int]) -> Exchange | None:
+    """Return one way of a query, if policies deny all."""
+    exchanges = connect(rules, Branch(client.packets("udp", *destination)), False)
+    causes = (judge(exchange, view=view) for exchange in exchanges)
+    return exchanges[0] if all(cause and cause.code == NETWORK_POLICY for cause in causes) else None
+
+
+def _from_other_nodes(view: NodeView, delivery: Delivery, rules: RuleSet) -> Iterator[Finding]:
+    """Try a DNS pod of this node from one pod of each namespace that has a Service."""
+    clients = {other.port.key.namespace: other for other in view.deliveries
+               if other.values[2] in view.pod_endpoints and other.endpoint_kind != LOCAL_POD
+               and not view.is_changing(other.port)}
+    for other in list(clients.values())[:_MOST_REMOTE_PODS]:
+        source = single(other.values[2])
+        client = Client(source, arrival_interface(rules, source))
+        exchange = _denied_way(view, rules, client, delivery.values[2:]) if client.interface != ANY else None
+        if exchange and _denies_all_pods(view, exchange):
+            yield _cause(denial_of(view, exchange), "no pod").finding([delivery.port.name])
+            return
+        if exchange:
+            yield _cause(denial_of(view, exchange)).finding([f"the pods of {other.port.name}"])
+
+
+def _denies_all_pods(view: NodeView, exchange: Exchange) -> bool:
+    """Return whether the DNS pod at which a query has ended accepts no pod at all."""
+    packets = exchange.last.branch.packets
+    sources = subtract(view.pod_networks or ANY, union([packets.destination, view.hosts]))
+    if denial_of(view, exchange).direction != INGRESS or not sources:
+        return False
+    step = forward_drop(view, exchange.deciding_step.table, packets._replace(source=sources, in_interface=UPLINK))
+    return bool(step and is_policy_engine(step))
+
+
+def _cause(denial: Denial, all_pods: str = "") -> Cause:
+    """``all_pods``: such as ``no pod``, if the denial is an outage."""
+    names = " and ".join(denial.policies) or "a network policy"
+    direction = "ingress to the DNS pods" if denial.direction == INGRESS else "egress to the DNS pods"
+    how = f"{names} denies {direction}" if denial.is_explicit else (
+        f"{names} {'allow' if denial.policies[1:] else 'allows'} no {direction}")
+    if all_pods:
+        return Cause(DNS_DOWN, f"{how}, so {all_pods} can resolve names", outcome=WORKS, fix=_FIX_FOR_ALL)
+    return Cause(DNS_DENIED, f"{how}, so some pods cannot resolve names", outcome=WORKS)
+
+
+def _of_hop(hop: Hop) -> Iterator[Cause]:
+    """Add the code of the audit. The judge names the policy that stops this connection."""
+    port = hop.intent.port
+    if port and port.is_cluster_dns and hop.source_node and not hop.exchange.works:
+        cause = judge(hop.exchange, hop.intent)
+        if cause and cause.code == NETWORK_POLICY:
+            all_pods = "no pod" if _denies_all_pods(hop.view, hop.exchange) else ""
+            yield _cause(denial_of(hop.view, hop.exchange), all_pods)
+
+
+def _has_policies(view: NodeView) -> bool:
+    return any(chain.startswith(_POLICY_CHAINS) for name, model in view.rules.models.items()
+               if not name.startswith(("nat", "kube-proxy")) for chain in model.chains)
+
+
+CHECK = Check("policies for the DNS", of_family=_of_family, of_hop=_of_hop, applies=_has_policies)

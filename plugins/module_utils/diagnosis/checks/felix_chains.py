@@ -1,0 +1,101 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds pods and hosts that Calico cuts off although no policy says so. In ``explain``, the judge finds them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import Client
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_drops import (
+    POD_NOT_PROGRAMMED,
+    blocked_range,
+    dispatch_chain,
+    old_chains,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import (
+    LocalPod,
+    calico_name,
+    calico_tables,
+    local_pods,
+    stable_endpoints,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import CIDR_BLOCK
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.chains import Walk
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Packets, Step
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    Ranges,
+    interface_names,
+    intersect,
+    single,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DROP, REJECT
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+
+#: Stands for an interface that is not a pod's.
+UPLINK = interface_names("uplink")
+
+
+def forward_drop(view: NodeView, table: str, packets: Packets) -> Step | None:
+    """Return the rule at which a table drops all these packets when the node forwards them; None if some pass."""
+    for base in (base for base in view.rules.hooks.get("FORWARD", ()) if base.table == table):
+        verdicts = Walk(view.rules, False).run(base, Branch(packets, steps=()))
+        if all(verdict.name in (DROP, REJECT) for verdict in verdicts):
+            return verdicts[0].branch.all_steps()[-1]
+    return None
+
+
+def _of_family(view: NodeView) -> Iterator[Finding]:
+    pods = local_pods(view)
+    for table, prefix in calico_tables(view).items():
+        chains = view.rules.models[table].chains
+        yield from _unprogrammed(view, table, [pod for pod in pods if f"{prefix}fw-{pod.interface}" not in chains])
+        if chains.get(f"{prefix}cidr-block"):
+            yield from _covered_hosts(view, table, f"{prefix}cidr-block")
+
+
+def _unprogrammed(view: NodeView, table: str, pods: list[LocalPod]) -> Iterator[Finding]:
+    endpoints = stable_endpoints(view) if pods else {}
+    for local in pods:
+        # Felix needs a moment for a new pod. Without its Pod, only a ready endpoint shows that it is not new.
+        if not (local.pod.is_settled if local.pod else local.address in endpoints and not view.workloads.pods):
+            continue
+        step = forward_drop(view, table, _packets(network_ranges(local.address), interface_names(local.interface),
+                                                  single(1)))
+        if step and dispatch_chain(calico_name(step.chain)):
+            subject = [local.title, *sorted(endpoints.get(local.address, ()))]
+            old = old_chains(view, step)
+            yield old.finding(subject) if old else POD_NOT_PROGRAMMED.finding(
+                "Felix has not programmed some pods, so Calico drops their packets as those of an unknown interface",
+                subject)
+
+
+def _covered_hosts(view: NodeView, table: str, chain: str) -> Iterator[Finding]:
+    """Yield a finding for each blocked range that contains other nodes or pods. Delivery checks the endpoints."""
+    hosts = [(f"node {node.name}", text) for node in view.cluster.nodes.values() if node.name != view.node_name
+             for text in node.node_ips.values()]
+    hosts += [(local.title, local.address) for local in local_pods(view)]
+    model, covered = view.rules.models[table], {}
+    rules = [(Step("FORWARD", table, chain, position, text), rule)
+             for position, text in enumerate(model.chains[chain], 1) for rule in model.compiled(text)]
+    for step, rule in rules:
+        blocked = [verdict.branch.packets.destination for verdict in rule.run(Branch(Packets()))
+                   if verdict.name in (DROP, REJECT)]
+        covered[step] = [(name, address) for ranges in blocked for name, text in hosts
+                         if (address := intersect(ranges, view.addresses([text])))]
+    for step, named in covered.items():
+        deciding = forward_drop(view, table, _packets(single(1), UPLINK, named[0][1])) if named else None
+        if deciding and calico_name(deciding.chain) == CIDR_BLOCK:
+            yield (old_chains(view, step) or blocked_range(deciding)).finding([name for name, _address in named])
+
+
+def _packets(source: Ranges, interface: Ranges, destination: Ranges) -> Packets:
+    return Client(source, interface).packets("tcp", destination[0], 443)._replace(out_interface=UPLINK)
+
+
+CHECK = Check("the chains of Calico", of_family=_of_family, applies=lambda view: bool(calico_tables(view)),
+              needs_pod_routes=False, needs_services=False)

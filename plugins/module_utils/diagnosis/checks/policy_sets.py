@@ -1,0 +1,145 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds IP sets of Felix that lack a pod which a policy allows. For ``explain``, it also tells what a policy saw."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import (
+    calico_tables,
+    local_pods,
+    stable_endpoints,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import (
+    INGRESS,
+    NETWORK_POLICY,
+    address_in,
+    denial_of,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.peers import Peer, labels_of, peers_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import set_name
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import connect
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, contains, intersect, union
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+
+SET_LACKS_POD = Code(
+    "set-lacks-pod", BROKEN, "a policy allows a pod, but Felix's IP set for that selector lacks its address",
+    "Check the log of calico-node on this node and its connection to the API server or Typha, or restart it")
+
+
+class _PolicySet(NamedTuple):
+    """The set that a node has for a selector."""
+
+    policy: str
+    peer: Peer
+    name: str
+    #: The table of nftables that has it; empty for an ipset.
+    table: str
+    members: Ranges
+
+    def has(self, address: str) -> bool:
+        """Return whether an address is a member."""
+        return contains(self.members, address_number(address))
+
+    def lacks(self, pod: str) -> Cause:
+        """Return the cause for a pod that is no member."""
+        return Cause(SET_LACKS_POD, f"{self.policy} allows {pod}, but Felix has not added it to the set {self.name}")
+
+
+def _sets(view: NodeView) -> Iterator[_PolicySet]:
+    peers = {peer: f"{policy.kind} {'/'.join(filter(None, (policy.namespace, policy.name)))}"
+             for policy in reversed(view.workloads.policies) for peer in peers_of(policy)}
+    for table in calico_tables(view):
+        content = view.rules.tables[table]
+        for peer, policy in peers.items():
+            if isinstance(content, NftTable):
+                if (name := set_name(view.family, f"s-{peer.set_id}")) in content.sets:
+                    yield _PolicySet(policy, peer, name, table, view.addresses(content.sets[name].elements))
+            elif ipset := view.rules.find_set(name := set_name(view.family, f"s:{peer.set_id}")):
+                yield _PolicySet(policy, peer, name, "", view.addresses(ipset.members))
+
+
+def _of_family(view: NodeView) -> Iterator[Finding]:
+    """Check the local pods, and the endpoints of the Services whose selectors tell enough labels."""
+    sets, workloads = list(_sets(view)), view.workloads
+    if not sets:
+        return
+    pods = [(local, labels_of(local.pod.namespace, local.pod.labels, workloads.namespaces))
+            for local in local_pods(view) if local.pod and local.pod.is_settled]
+    own = {address for pod in workloads.pods for address in pod.addresses}
+    endpoints: dict[str, dict[str, set[str]]] = {}
+    for address, ports in stable_endpoints(view).items():
+        for port in ports if address not in own else ():
+            endpoints.setdefault(port.partition(":")[0], {}).setdefault(address, set()).add(port)
+    services = {name: labels_of(name.partition("/")[0], selector, workloads.namespaces)
+                for name, selector in workloads.selectors.items() if name in endpoints}
+    for policy_set in sets:
+        for local, labels in pods:
+            if not policy_set.has(local.address) and policy_set.peer.selects(labels, True):
+                yield policy_set.lacks("a pod").finding([f"{local.title} at {local.address}"])
+        for name in (name for name, labels in services.items() if policy_set.peer.selects(labels, False)):
+            for address, ports in endpoints[name].items():
+                if not policy_set.has(address):
+                    yield policy_set.lacks("a pod").finding([address, *sorted(ports)])
+
+
+def _of_hop(hop: Hop) -> Iterator[Cause]:
+    cause = None if hop.exchange.works else judge(hop.exchange, hop.intent)
+    if cause is None or cause.code != NETWORK_POLICY or cause.in_reply or hop.exchange.request.branch.assumptions:
+        return
+    view, packets = hop.view, hop.exchange.last.branch.packets
+    is_ingress = denial_of(view, hop.exchange).direction == INGRESS
+    pod = hop.source_pod if is_ingress else hop.destination_pod
+    address = address_in(view, packets.source if is_ingress else packets.destination)
+    if pod and pod.is_settled and not pod.is_host_network and address in pod.addresses:
+        labels = labels_of(pod.namespace, pod.labels, view.workloads.namespaces)
+        for policy_set in _sets(view):
+            if not policy_set.has(address) and policy_set.peer.selects(labels, True) and any(
+                    way.works for way in connect(_with_member(view, policy_set, address), Branch(hop.sent), False)):
+                yield policy_set.lacks(f"the pod {pod.title} at {address}")._replace(step=cause.step)
+                return
+    if is_ingress and (remark := _about_source(hop, address)):
+        yield cause._replace(text=cause.text + remark)
+
+
+def _about_source(hop: Hop, seen: str) -> str:
+    """Return why the source address is not the one that the author of a policy expects."""
+    pod, view = hop.source_pod, hop.view
+    is_of_cluster = intersect(hop.sent.source, union([view.node_addresses, view.pod_networks]))
+    if hop.sender and seen and (seen not in pod.addresses if pod else is_of_cluster and not hop.source_node):
+        return f", because {hop.sender.node} has masqueraded {'the pod ' + pod.title if pod else 'the client'}"
+    if hop.sender is None and not hop.source_node and hop.exchange.last.branch.mark & 1 << view.options.masquerade_bit:
+        return (", because kube-proxy masquerades only after the policy has decided. Through another node, it would "
+                "see an address of that node")
+    return ""
+
+
+def _with_member(view: NodeView, policy_set: _PolicySet, address: str) -> RuleSet:
+    rules, name = view.rules, policy_set.name
+
+    def find_set(wanted: str) -> CurrentSet | None:
+        ipset = rules.find_set(wanted)
+        return ipset._replace(members=ipset.members | {address}) if ipset and wanted == name else ipset
+
+    table = rules.tables.get(policy_set.table)
+    if not isinstance(table, NftTable):
+        return rules.with_tables(rules.tables, find_set)
+    elements: Mapping[str, str] = {**table.sets[name].elements, address: ""}
+    return rules.with_tables({**rules.tables, policy_set.table: table._replace(
+        sets={**table.sets, name: table.sets[name]._replace(elements=elements)})})
+
+
+CHECK = Check("the sets of policies", of_family=_of_family, of_hop=_of_hop, needs_pod_routes=False,
+              needs_services=False)
