@@ -47,7 +47,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.api import read_workloads
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import CALICO_RESOURCES, WORKLOAD_RESOURCES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import (
+    BLOCKS,
+    CALICO_RESOURCES,
+    WORKLOAD_RESOURCES,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import store_workloads
 
 _SOURCES = ("file", "objects", "api")
@@ -103,6 +107,9 @@ class ActionModule(ActionBase):
         lost = guards.lost_services(folder, services, max_loss)
         for message in (*(overlaps if options["overlaps"] == "warn" else ()), *guards.notes):
             display.warning(message)
+        notes: list[str] = []
+        if options["workloads"] and calico and listings and not self._has_kinds:
+            items = [*items, *read_workloads(options["api"], {BLOCKS.kind: BLOCKS}, notes)]
         reduced = reduce_objects(items)
         snapshot = folder.write(compress(source, with_markers(reduced, read)))
         with file_errors("dest"):
@@ -112,26 +119,31 @@ class ActionModule(ActionBase):
         with file_errors("record_changes"):
             changes = start_recorder(C.DEFAULT_LOCAL_TMP, snapshot, options["api"], options["select"], listings) if (
                 options["record_changes"] and listings) else ""
-        workloads = self._store_workloads(options, unselected, items, calico) if options["workloads"] else ""
+        workloads = self._store_workloads(options, unselected, items, notes) if options["workloads"] else ""
         return {"changed": snapshot.is_new, "source": source, "path": snapshot.path, "sha256": snapshot.sha256,
                 "counts": dict(Counter(item["kind"] for item in reduced)), "services": len(services),
                 "lost_services": {"count": len(lost), "names": lost[:10]}, "overlaps": overlaps, "calico": calico,
                 "changes": changes, "notes": guards.notes, "workloads": workloads}
 
-    def _store_workloads(self, options: dict[str, Any], items: list[Any], selected: list[Any], calico: bool) -> str:
+    def _store_workloads(self, options: dict[str, Any], items: list[Any], selected: list[Any],
+                         notes: list[str]) -> str:
         """Keep the selected Services, and all Pods, Namespaces and policies, for this run."""
         nodes = [item["metadata"]["name"] for item in items if item["kind"] == "Node"]
         objects = [*(item for item in items if item["kind"] != "Service"),
                    *(item for item in selected if item["kind"] == "Service")]
-        notes: list[str] = []
         if options.get("api") is not None:
-            given = check_type_dict(self._task.args["api"]).get("kinds")
-            kinds = [kind for kind in WORKLOAD_RESOURCES
-                     if (calico or kind not in CALICO_RESOURCES) and (given is None or kind in options["api"]["kinds"])]
+            resources = {kind: resource for kind, resource in WORKLOAD_RESOURCES.items()
+                         if (kind not in CALICO_RESOURCES or has_calico(items))
+                         and (not self._has_kinds or kind in options["api"]["kinds"])}
             objects = [*(item for item in objects if item["kind"] != "Pod"),
-                       *read_workloads(options["api"], kinds, notes)]
+                       *read_workloads(options["api"], resources, notes)]
         with file_errors("workloads"):
             return store_workloads(C.DEFAULT_LOCAL_TMP, objects, nodes, notes)
+
+    @property
+    def _has_kinds(self) -> bool:
+        """Whether the task lists the kinds to read from the API. It then gets only these."""
+        return check_type_dict(self._task.args["api"]).get("kinds") is not None
 
     def _read(self, options: dict[str, Any], listings: dict[str, Listing]) -> tuple[str, list[Any]]:
         """Return the name of the source and its objects."""
@@ -140,10 +152,8 @@ class ActionModule(ActionBase):
                 if options["api"][name] < 1:
                     raise ClusterFileError(f"api.{name}: {options['api'][name]} is not a positive number")
             warnings: list[str] = []
-            # A task that lists the kinds gets only these.
-            has_kinds = check_type_dict(self._task.args["api"]).get("kinds") is not None
-            found = read_api(**options["api"], warnings=warnings, listings=listings, needs_pods=None if has_kinds else (
-                lambda items: options["floating_ips"] or enables_floating_ips(items)))
+            found = read_api(**options["api"], warnings=warnings, listings=listings, needs_pods=(
+                lambda items: not self._has_kinds and (options["floating_ips"] or enables_floating_ips(items))))
             for message in warnings:
                 display.warning(message)
             return found

@@ -22,6 +22,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied i
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_STALE
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
+    ContainerPort,
+    Pod,
+    Policy,
+    Workloads,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
@@ -33,8 +39,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.rou
     Route,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.sockets import Listener, PodSockets
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.all_parts import PARTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import capture
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.health_checks import HealthAnswer
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import AUDITED_SYSCTLS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
@@ -44,6 +52,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import save_last_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import audit_data
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import WORKLOAD_FIELDS
 from support.builders import service
 from support.node import node
 from upgrade.record import record, stored_files
@@ -97,7 +106,8 @@ def current_formats(folder):
         **ProxyParams.argument_spec(), **CalicoOptions.argument_spec(),
         "layout": {"choices": ["auto", *PROXY_VERSIONS]}}.items()
         if "choices" in spec and name not in RunOptions.table())
-    found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0] for one in keys(KEPT_FIELDS))
+    found[formats.CLUSTER_SNAPSHOT.name].update(one.partition(":")[0]
+                                                for one in keys({**KEPT_FIELDS, **WORKLOAD_FIELDS}))
     found[formats.CLUSTER_SNAPSHOT.name].add(f"marker: {MARKER_KIND}")
     found[formats.RUNTIME_RECORD.name].update(FlowSelector._fields)
     found[formats.FOLLOW_OPTIONS.name].update(configuration(defaultdict(str), defaultdict(str)))
@@ -111,6 +121,8 @@ def current_formats(folder):
     found[formats.COLLECTED_NODE.name].update([*vars(Collected()), *LogEntry._fields, *Link._fields, *Route._fields,
                                                *Neighbour._fields, *FdbEntry._fields, *CurrentSet._fields,
                                                *keys(captured)])
+    found[formats.COLLECTED_NODE.name].update(f"{kind.__name__}: {' '.join(kind._fields)}" for kind in (
+        Workloads, Pod, ContainerPort, Policy, Listener, PodSockets, HealthAnswer))
     return {f"{one.name} {one.version}": sorted(found[one.name])
             for one in vars(formats).values() if isinstance(one, formats.Format)}
 

@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import PROXY_ANSWERS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.health_checks import ask_health_checks
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 
@@ -50,6 +51,8 @@ class AuditRequest(NamedTuple):
     keep_state: bool = False
     #: The ``Workloads`` of this node; None if they are unknown.
     workloads: Sequence[Any] | None = None
+    #: The health check node ports to ask, for a request that has no cluster to tell them.
+    health_ports: Sequence[int] = ()
 
     def comparisons(self) -> list[Comparison]:
         """Return what to compare. Raises ``ClusterFileError``."""
@@ -94,6 +97,8 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
             kernel.facts[earlier_runs_fact(name)] = earlier.params, sorted(earlier.explicit)
     if request.workloads:
         kernel.facts[WORKLOADS.key] = request.workloads
+    if request.health_ports:
+        ask_health_checks(kernel, request.health_ports)
     changes = Changes(request.snapshot, request.entries(), request.problem)
     audits: list[ModuleAudit] = []
     for path, comparisons in by_source.items():

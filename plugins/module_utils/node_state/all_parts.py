@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts imp
     flows,
     host,
     ipvs,
+    listeners,
     neighbours,
     network,
     nft_tables,
@@ -36,4 +37,6 @@ PARTS: tuple[Part[Any], ...] = (
     neighbours.NEIGHBOURS,
     neighbours.FDB,
     *flows.UDP_FLOWS.values(),
+    listeners.NODE_LISTENERS,
+    listeners.POD_SOCKETS,
 )

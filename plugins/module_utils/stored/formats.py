@@ -21,7 +21,8 @@ FOLLOWED_OBJECTS = Format("followed objects")
 RUNTIME_RECORD = Format("runtime record")
 #: Snapshots on the controller, and their copies on nodes. Each version only adds kinds and fields.
 #: Version 3 adds the markers of ``cluster/kinds.py``.
-CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict], key="nodenet_format")
+#: Version 4 adds what the checks of the pod network read, and in archives the workloads.
+CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict], key="nodenet_format")
 
 # Only on the controller.
 PLAN = Format("plan", [version_1.plan], key="plan_format")

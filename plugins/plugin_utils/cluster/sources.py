@@ -43,11 +43,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import 
     parse_documents,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import title
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import WORKLOAD_RESOURCES, kind_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import BLOCKS, WORKLOAD_RESOURCES, kind_of
 
 #: Other programs have kinds with the same names, such as the Nodes of Longhorn.
 _API_GROUPS = {kind: {path.split("/")[2] if path.startswith("/apis/") else "" for path in found.paths}
-               for kind, found in RESOURCES.items()}
+               for kind, found in {**RESOURCES, BLOCKS.kind: BLOCKS}.items()}
 _kinds_in = re.compile(rb"kind[\"']?\s*:\s*[\"']?(\w+?)(?:List)?\b").findall
 _begins_like_objects = re.compile(rb"(?:\s|#[^\n]*\n)*(?:[{\[]|---|(?:- )?(?:apiVersion|kind|items|metadata):)").match
 #: Older versions of troubleshoot.sh write no kinds.

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Mapping
 from contextlib import closing, suppress
 from typing import Any
@@ -12,6 +13,8 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Pager
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import POD
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import pool_networks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, list_resource
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
@@ -22,6 +25,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.addresses im
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import SERVICE_LABEL, Names, Target
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import is_within, node_with_pod_cidr
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.api import read_workloads
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import BLOCKS, WORKLOAD_RESOURCES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import read_marker
+
+_NO_PODS = "Pods could not be read. Allow the verb list for the resource pods"
 
 
 class _Reader:
@@ -31,6 +39,8 @@ class _Reader:
         self._server, self._pager = server, pager
         self._objects: dict[tuple[str, str, str], Any] = {}
         self.notes: list[str] = []
+        #: Has one for the Pods if those of the Service were read.
+        self.markers = markers(["EndpointSlice"])
 
     @property
     def items(self) -> list[Any]:
@@ -56,13 +66,22 @@ class _Reader:
         try:
             return self.select("Pod", namespace, field_selector=field_selector)
         except Forbidden:
-            self.notes.append("Pods could not be read. Allow the verb list for the resource pods")
+            self.notes.append(_NO_PODS)
             self.select("EndpointSlice", namespace)
             return []
 
     def endpoints(self, namespace: str, service: str) -> None:
-        """Read the EndpointSlices of a Service."""
+        """Read the EndpointSlices and the Pods of a Service. If it selects none, read all of its namespace."""
         self.select("EndpointSlice", namespace, label_selector=f"{SERVICE_LABEL}={service}")
+        selector = (self._objects.get(("Service", namespace, service), {}).get("spec") or {}).get("selector")
+        if not selector:
+            return
+        try:
+            if not self.select("Pod", namespace, ",".join(f"{key}={value}" for key, value in selector.items())):
+                self.select("Pod", namespace)
+            self.markers.append(read_marker(POD, time.time()))
+        except Forbidden:
+            self.notes.append(_NO_PODS)
 
 
 def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[str]]:
@@ -71,7 +90,9 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
         reader = _Reader(transport.server, Pager(transport, api["page_size"], api["timeout"]))
         try:
             reader.select("Node")
-            reader.if_allowed("IPPool")
+            is_calico = has_calico(reader.if_allowed("IPPool"))
+            for kind in ("FelixConfiguration", "BGPConfiguration") if is_calico else ():
+                reader.if_allowed(kind)
             (_read_address if names.target.address else _read_name)(reader, names.target)
             if names.pod:
                 reader.pods(names.pod_namespace, f"metadata.name={names.pod}")
@@ -79,7 +100,10 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
                 _read_pod_at(reader, names.address)
         except Forbidden as error:
             raise ClusterFileError(f"{error}. Allow the verb list for this resource") from None
-    return [*reader.items, *markers(["EndpointSlice"])], list(dict.fromkeys(reader.notes))
+    # Only Calico's rules name policies.
+    resources = {kind: resource for kind, resource in WORKLOAD_RESOURCES.items() if kind != POD}
+    policies = read_workloads(api, {**resources, BLOCKS.kind: BLOCKS}, reader.notes) if is_calico else []
+    return [*reader.items, *policies, *reader.markers], list(dict.fromkeys(reader.notes))
 
 
 def _read_name(reader: _Reader, target: Target) -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import WORKLOADS
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
     FAILS,
     NOT_DIAGNOSED,
@@ -15,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause impo
     Cause,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.pod_routes import POD_ROUTE
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import NO_ENDPOINTS
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import UNMASQUERADED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
@@ -79,6 +81,8 @@ class Follower:
 
     def enter(self, node: str, state: NodeState, params: ProxyParams) -> None:
         """Trace the requests that wait for a node. ``params``: the options of kube-proxy that the user has set."""
+        if workloads := self.question.workloads.by_node.get(node):
+            state.facts[WORKLOADS.key] = workloads
         try:
             view, notes, findings = open_node(self.question, node, state, params)
             # Different ways through the node before can end with the same request.
@@ -167,4 +171,8 @@ class Follower:
         endpoint = next(filter(None, (self.question.endpoints.get(visit.target) for visit in reversed(visits))), None)
         pod = self.question.destination.pods.get(endpoint.ip) if endpoint else None
         title = f"{pod.name if pod else ''} {endpoint.target}".lstrip() if endpoint else ""
+        reason = self.question.workloads.no_endpoints
+        if reason and problem and problem.cause.code == NO_ENDPOINTS:
+            self._remark(*problem)
+            problem = Problem(problem.node, reason)
         self._paths.append(Path(visits, title, problem))

@@ -27,6 +27,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import 
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.services import service_named, to_service
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.source import Source, find_source
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.workloads import AskedWorkloads, asked_workloads
 
 _NETWORK_KINDS = ("Node", "IPPool", "BlockAffinity", "BGPConfiguration", "FelixConfiguration")
 
@@ -45,6 +46,7 @@ class Question(NamedTuple):
     notes: Sequence[str]
     #: See ``NodeView.objects``.
     objects: Sequence[Any] = ()
+    workloads: AskedWorkloads = AskedWorkloads()
 
     @property
     def frontend(self) -> AskedFrontend:
@@ -97,7 +99,8 @@ def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "
                                    endpoints={**cluster.endpoints, first.family: {first.service.key: endpoints}})
     return Question(source, destination, {endpoint.target: endpoint for endpoint in endpoints}, cluster,
                     pool_networks(raw for raw in items if isinstance(raw, dict)), notes,
-                    [raw for raw in items if isinstance(raw, dict) and raw.get("kind") in _NETWORK_KINDS])
+                    [raw for raw in items if isinstance(raw, dict) and raw.get("kind") in _NETWORK_KINDS],
+                    asked_workloads(items, source, destination, notes))
 
 
 def _find_destination(lookup: Lookup) -> Destination:

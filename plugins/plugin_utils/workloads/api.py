@@ -6,26 +6,26 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 from contextlib import closing
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import Pager
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import Pager, Resource
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, list_resource
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import WORKLOAD_RESOURCES, reduce_workload
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import reduce_workload
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import read_marker
 
 
-def read_workloads(api: Mapping[str, Any], kinds: Iterable[str], notes: list[str]) -> list[Any]:
-    """Return the reduced objects of these kinds with their markers. ``api``: the option of ``cluster_snapshot``."""
+def read_workloads(api: Mapping[str, Any], resources: Mapping[str, Resource], notes: list[str]) -> list[Any]:
+    """Return the reduced objects of each kind with a marker. ``api``: the option of ``cluster_snapshot``."""
     items: list[Any] = []
     forbidden: dict[str, None] = {}
     with connected(api) as new_transport, closing(new_transport()) as transport:
         pager = Pager(transport, api["page_size"], api["timeout"])
-        for kind in kinds:
-            resource, start = WORKLOAD_RESOURCES[kind], time.time()
+        for kind, resource in resources.items():
+            start = time.time()
             try:
                 listing = list_resource(transport.server, pager, resource, reduce_workload)
                 items += [*listing.items, read_marker(kind, start)] if listing.path else ()

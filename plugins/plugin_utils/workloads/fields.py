@@ -28,6 +28,8 @@ def _calico(kind: str, plural: str) -> Resource:
 CALICO_RESOURCES = {CALICO_POLICY: _calico(NETWORK_POLICY, "networkpolicies"),
                     GLOBAL_POLICY: _calico(GLOBAL_POLICY, "globalnetworkpolicies"),
                     HOST_ENDPOINT: _calico(HOST_ENDPOINT, "hostendpoints")}
+#: Audits add these to their snapshot. A plan does not read them, because they change when nodes get more pods.
+BLOCKS = _calico("BlockAffinity", "blockaffinities")
 WORKLOAD_RESOURCES = {
     NAMESPACE: Resource(NAMESPACE, ("/api/v1/namespaces",)),
     NETWORK_POLICY: Resource(NETWORK_POLICY, ("/apis/networking.k8s.io/v1/networkpolicies",)),
@@ -74,6 +76,7 @@ def kind_of(item: Any) -> str:
 
 
 def reduce_workload(item: dict[str, Any]) -> dict[str, Any]:
-    """Return the kept fields of an object that has a :func:`kind_of`."""
-    reduced: dict[str, Any] = keep_fields(item, WORKLOAD_FIELDS[kind_of(item) or item["kind"]])
+    """Return the kept fields of an object."""
+    kind = item["kind"]
+    reduced: dict[str, Any] = keep_fields(item, WORKLOAD_FIELDS.get(kind) or KEPT_FIELDS[kind])
     return reduced

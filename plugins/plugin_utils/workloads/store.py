@@ -6,29 +6,30 @@
 from __future__ import annotations
 
 import hashlib
-import os
 import pickle
 import tempfile
 import time
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import MARKER_KIND
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Workloads
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import kind_of, reduce_workload
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.findings import ClusterReport, cluster_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads
 
-_OBJECTS = "objects"
+_OBJECTS, _REPORT = "objects", "report"
 
 
-def store_workloads(parent: str, items: Iterable[Any], nodes: Iterable[str], notes: Iterable[str] = ()) -> str:
+def store_workloads(parent: str, items: Sequence[Any], nodes: Iterable[str], notes: Sequence[str] = ()) -> str:
     """Write a new directory in Ansible's private one for this run, and return its path. Raises ``OSError``."""
     folder = tempfile.mkdtemp(prefix="nodenet-workloads-", dir=parent)
     kept = [reduce_workload(item) if kind_of(item) else item for item in items
             if kind_of(item) or (isinstance(item, dict) and item.get("kind") == MARKER_KIND)]
     Path(folder, _OBJECTS).write_bytes(pickle.dumps((kept, list(notes))))
-    workloads = ClusterWorkloads(kept)
+    workloads = ClusterWorkloads(kept, notes)
+    Path(folder, _REPORT).write_bytes(pickle.dumps(cluster_report(workloads, items)))
     for node in {*nodes, *workloads.pods_by_node} if workloads.all.kinds else ():
         _file_of(folder, node).write_bytes(pickle.dumps(workloads.of_node(node)))
     return folder
@@ -38,6 +39,12 @@ def stored_objects(folder: str) -> tuple[list[Any], list[str]]:
     """Return the arguments of ``ClusterWorkloads``. Their size grows with the cluster, so do not read them per host."""
     items, notes = pickle.loads(Path(folder, _OBJECTS).read_bytes())
     return items, notes
+
+
+def stored_report(folder: str) -> ClusterReport:
+    """Return the findings about the cluster."""
+    report: ClusterReport = pickle.loads(Path(folder, _REPORT).read_bytes())
+    return report
 
 
 def workloads_of_node(folder: str, node: str) -> Workloads | None:
@@ -50,4 +57,4 @@ def workloads_of_node(folder: str, node: str) -> Workloads | None:
 
 
 def _file_of(folder: str, node: str) -> Path:
-    return Path(os.path.join(folder, hashlib.sha256(node.encode(errors="replace")).hexdigest()))
+    return Path(folder, hashlib.sha256(node.encode(errors="replace")).hexdigest())

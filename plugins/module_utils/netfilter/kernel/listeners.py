@@ -1,0 +1,128 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads the sockets that wait for connections on this node and in its pods."""
+
+from __future__ import annotations
+
+import os
+import re
+import socket
+import struct
+import time
+from contextlib import suppress
+from functools import partial
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import legacy_tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import in_pods
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
+    NETLINK_ROUTE,
+    Netlink,
+    attributes,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import nft_tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.sockets import Listener, PodSockets
+
+#: The sockets of a namespace with more listeners are unknown, and so are those of the pods that come after this time.
+_MOST_OF_POD, _MOST_OF_NODE, _SECONDS = 500, 10_000, 10
+_NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _INET_DIAG_SKV6ONLY, _DIAG_MESSAGE_SIZE = 4, 20, 11, 72
+#: The number of each protocol, and the state of its sockets that accept any client.
+_PROTOCOLS = {"tcp": (socket.IPPROTO_TCP, 10), "udp": (socket.IPPROTO_UDP, 7)}
+_RTM_GETLINK, _LINK_MESSAGE_SIZE, _IFLA_LINKINFO, _IFLA_INFO_KIND = 18, 16, 18, 1
+_MAPPED_PREFIX = bytes(10) + b"\xff\xff"
+#: The name of a pod's cgroup. systemd replaces the hyphens.
+_pod_uid = re.compile(r"pod([0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12})").findall
+_is_first_process = re.compile(r"^NSpid:(?:\s+\d+)+\s+1$", re.MULTILINE).search
+
+
+class _Process(NamedTuple):
+    """A process in a pod."""
+
+    name: str
+    #: Seconds since its start. None unless it is the first process of a container.
+    age: float | None
+    pod_uid: str
+
+
+def node_listeners() -> list[Listener] | None:
+    """Return the listeners of this namespace; None if they are unknown."""
+    return _listeners(_MOST_OF_NODE)
+
+
+def pod_sockets() -> list[PodSockets]:
+    """Return each namespace that has a link to this one. Raises ``NetfilterError`` and ``OSError``."""
+    read = partial(_read_pod, _pids_by_namespace(), time.monotonic() + _SECONDS)
+    return in_pods(lambda address: not address.startswith(("127.", "fe80:")) and address != "::1", read)
+
+
+def _read_pod(pids: dict[int, list[str]], deadline: float, namespace: int, addresses: list[str]) -> PodSockets:
+    if time.monotonic() > deadline:
+        return PodSockets(addresses, None)
+    listeners = _listeners(_MOST_OF_POD)
+    processes = list(filter(None, map(_process, pids.get(os.fstat(namespace).st_ino, ()))))
+    return PodSockets(
+        addresses, listeners, _may_redirect(), {process.name for process in processes} == {"pause"},
+        min((process.age for process in processes if process.age is not None), default=None),
+        next((process.pod_uid for process in processes if process.pod_uid), ""))
+
+
+def _listeners(most: int) -> list[Listener] | None:
+    listeners = set()
+    try:
+        with Netlink(_NETLINK_SOCK_DIAG) as kernel:
+            for protocol, (number, state) in _PROTOCOLS.items():
+                for family in (socket.AF_INET, socket.AF_INET6):
+                    request = struct.pack("=BBxxI48x", family, number, 1 << state)
+                    listeners.update(map(partial(_listener, protocol), kernel.dump(_SOCK_DIAG_BY_FAMILY, request)))
+    except OSError:
+        return None
+    return sorted(listeners) if len(listeners) <= most else None
+
+
+def _listener(protocol: str, message: bytes) -> Listener:
+    port, packed = int.from_bytes(message[4:6], "big"), message[8:24]
+    if message[0] == socket.AF_INET or packed.startswith(_MAPPED_PREFIX):
+        return Listener(protocol, port, socket.inet_ntoa(packed[:4] if message[0] == socket.AF_INET else packed[12:]))
+    only_ipv6 = dict(attributes(message, _DIAG_MESSAGE_SIZE)).get(_INET_DIAG_SKV6ONLY) == b"\1"
+    return Listener(protocol, port, socket.inet_ntop(socket.AF_INET6, packed), not any(packed) and not only_ipv6)
+
+
+def _may_redirect() -> bool:
+    """Return whether this namespace has rules, or the devices of a virtual machine or a VPN."""
+    if nft_tables() or any(table in ("nat", "mangle") for family in FAMILIES for table in legacy_tables(family)):
+        return True
+    with Netlink(NETLINK_ROUTE) as kernel:
+        links = [dict(attributes(message, _LINK_MESSAGE_SIZE))
+                 for message in kernel.dump(_RTM_GETLINK, bytes(_LINK_MESSAGE_SIZE))]
+    return any(dict(attributes(link.get(_IFLA_LINKINFO, b""))).get(_IFLA_INFO_KIND) in (b"tun\0", b"bridge\0")
+               for link in links)
+
+
+def _pids_by_namespace() -> dict[int, list[str]]:
+    pids: dict[int, list[str]] = {}
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with suppress(OSError):
+            pids.setdefault(os.stat(f"/proc/{pid}/ns/net").st_ino, []).append(pid)
+    return pids
+
+
+def _process(pid: str) -> _Process | None:
+    """Return None if the process has ended."""
+    try:
+        status = _read(f"/proc/{pid}/status")
+        name = status.partition("\n")[0].partition("\t")[2]
+        if not _is_first_process(status):
+            return _Process(name, None, "")
+        started = int(_read(f"/proc/{pid}/stat").rpartition(")")[2].split()[19]) / os.sysconf("SC_CLK_TCK")
+        # If the node itself is a pod, the last name is that of the inner one.
+        uids = _pod_uid(_read(f"/proc/{pid}/cgroup"))
+    except (OSError, IndexError):
+        return None
+    return _Process(name, time.clock_gettime(time.CLOCK_BOOTTIME) - started, uids[-1].replace("_", "-") if uids else "")
+
+
+def _read(path: str) -> str:
+    with open(path, encoding="utf-8", errors="replace") as file:
+        return file.read()

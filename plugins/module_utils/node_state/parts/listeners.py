@@ -1,0 +1,45 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The sockets that wait for connections: those of the node, and those in the namespaces of its pods."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.sockets import Listener, PodSockets
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
+
+
+def _of_node(_node: object) -> list[Listener] | None:
+    # Modules that write do not need this import.
+    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.listeners import node_listeners
+    return node_listeners()
+
+
+def _of_pods(_node: object) -> list[PodSockets] | None:
+    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.listeners import pod_sockets
+    try:
+        return pod_sockets()
+    except (OSError, NetfilterError):
+        return None
+
+
+def _listeners(rows: Sequence[Sequence[Any]]) -> list[Listener]:
+    return [Listener(*row) for row in rows]
+
+
+def _by_address(rows: Sequence[Sequence[Any]]) -> Mapping[str, PodSockets]:
+    """Return the namespaces by address. If several have one, such as that of an old pod, its listeners are unknown."""
+    by_address: dict[str, PodSockets] = {}
+    for pod in (PodSockets(*row) for row in rows):
+        typed = pod._replace(listeners=None if pod.listeners is None else _listeners(pod.listeners))
+        for address in pod.addresses:
+            by_address[address] = PodSockets([address], None) if address in by_address else typed
+    return by_address
+
+
+NODE_LISTENERS = Part("listeners", "listeners", read=_of_node, from_json=_listeners, unknown=[])
+POD_SOCKETS = Part("sockets of pods", "sockets of pods", read=_of_pods, from_json=_by_address, unknown=[])
