@@ -101,7 +101,7 @@ class Edge:
 @pytest.fixture
 def build(tmp_path):
     with ExitStack() as stack:
-        yield lambda cni=FLANNEL: Edge(stack.enter_context(tunnel_cluster(tmp_path, cni, count=2)))
+        yield lambda cni=FLANNEL, **more: Edge(stack.enter_context(tunnel_cluster(tmp_path, cni, count=2, **more)))
 
 
 @pytest.mark.parametrize(("rules", "chain"), [(FLANNEL_NAT, "FLANNEL-POSTRTG"), (MASQ_AGENT, "IP-MASQ-AGENT"),
@@ -253,6 +253,24 @@ def test_the_rule_of_an_earlier_pod_takes_a_host_port(build, form, pods):
     edge.reaches("outside", "192.0.2.11", 81, False)
     edge.assert_audit("stale-host-port", "default/web" if pods else "10.244.1.10")
     edge.assert_answer(GATEWAY, "192.0.2.11:81", "no", "stale-host-port")
+
+
+def test_host_ports_and_masquerading_in_a_family_without_services(build):
+    edge = build(HOST_GW, ipv6=True)
+    edge.on_all("ip route add ::/0 via 2001:db8:ff::1")
+    edge.run("node2", "ip6tables-nft -t nat -N CNI-0a; ip6tables-nft -t nat -A CNI-0a -j MASQUERADE; "
+                      "ip6tables-nft -t nat -A POSTROUTING ! -d 2001:db8::/32 -j CNI-0a")
+    edge.assert_audit("masquerade-missing")
+    edge.run("node2", "ip6tables-nft -t nat -F CNI-0a")
+    edge.run("node1", """nft 'table ip6 cni_hostport {
+        chain hostip_hostports { ip6 daddr 2001:db8:ff::11 tcp dport 81 dnat to [2001:db8:1::99]:8080 comment "a"; }
+        chain hostports { tcp dport 81 dnat to [2001:db8:1::10]:8080 comment "b"; }
+        chain prerouting { type nat hook prerouting priority dstnat; jump hostip_hostports; jump hostports; }
+    }'""")
+    edge.reaches("node2", "2001:db8:ff::11", 81, False)
+    edge.assert_audit("stale-host-port", "2001:db8:1::99")
+    edge.run("node1", "nft flush chain ip6 cni_hostport hostip_hostports")
+    edge.reaches("node2", "2001:db8:ff::11", 81)
 
 
 @pytest.mark.parametrize(("addresses", "known", "code"), [

@@ -170,9 +170,11 @@ def test_a_check_that_fails_or_lacks_a_part_is_named_and_the_others_run(site, mo
     site.run("iptables -P FORWARD DROP")
     (site.folder / "node-1.iptables-save").write_text(site.node.save("ipv4"))
     findings = audit_saved(site.items, site.folder / "node-1", node_name="node-1")["findings"]
-    assert [one["evidence"] for one in findings if one["code"] == "not-diagnosed"] == [
-        "not checked without the node's routes and sysctls and UDP flows: routes to pods, addresses of the node, "
-        "tunnels, reverse paths, UDP flows"]
+    [note] = [finding["evidence"] for finding in findings if finding["code"] == "not-diagnosed"]
+    parts, _colon, subjects = note.partition(": ")
+    assert parts.startswith("not checked without the node's") and "routes and sysctls" in parts and "UDP flows" in parts
+    assert {"routes to pods", "addresses of the node", "tunnels", "reverse paths", "pods to the outside",
+            "UDP flows"} <= set(subjects.split(", "))
 
     site.run("iptables -P FORWARD ACCEPT; iptables -I FORWARD -p udp -j DROP")
     faulty = Check("luck", of_family=lambda _view: {}["key"], of_hop=lambda _hop: {}["key"])

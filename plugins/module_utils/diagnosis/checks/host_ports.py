@@ -155,7 +155,8 @@ def _stale_flows(view: NodeView) -> Iterator[tuple[str, UdpFlows]]:
             yield mappings[0].title, flows
 
 
-CHECK = Check("host ports", of_family=_of_family, of_hop=_of_hop, needs_pod_routes=False)
+CHECK = Check("host ports", of_family=_of_family, of_hop=_of_hop, needs_pod_routes=False, needs_services=False)
 FLOWS_CHECK = Check("UDP flows of host ports", [UDP_FLOWS], of_family=lambda view: findings_of(_stale_flows(view)),
                     of_hop=lambda hop: causes_on_hop(hop, _stale_flows(hop.view)),
-                    applies=lambda view: any(mapping.protocol == "udp" for mapping in _mappings(view)))
+                    applies=lambda view: any(mapping.protocol == "udp" for mapping in _mappings(view)),
+                    needs_services=False)
