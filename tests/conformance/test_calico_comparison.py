@@ -56,7 +56,7 @@ def test_the_chains_of_the_present_pods_tell_the_backend(tmp_path, is_swapped):
 
 def test_no_chains_are_to_be_deleted_if_the_backend_is_unknown(tmp_path):
     items = assemble("o18-other-backend-old-chains", tmp_path)
-    for file in tmp_path.glob("node1.ip-*"):
+    for file in (*tmp_path.glob("node1.ip-*"), tmp_path / "node1.sysctl", tmp_path / "node1.bridge-fdb.json"):
         file.unlink()
     (finding,) = alarms(audit_files(items, tmp_path / "node1", MASQ))
     assert finding["code"] == "old-backend"

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison, earlier_runs_fact
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import WORKLOADS
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.health import FELIX_HEALTH
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import LOCAL_SOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import PROXY_ANSWERS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
@@ -117,7 +118,7 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         modules={audited.module: audited.to_json() for audited in audits}, differs=bool(differing),
         alarms=sorted(name for audited in audits for name in audited.alarms), unmatched=unmatched,
         if_matched={audited.module: audited.without_differences().to_json() for audited in differing if unmatched},
-        state=compress(capture(kernel, (PROXY_ANSWERS, LOCAL_SOURCES))) if request.keep_state else b"")
+        state=compress(capture(kernel, (PROXY_ANSWERS, LOCAL_SOURCES, FELIX_HEALTH))) if request.keep_state else b"")
 
 
 def state_in(response: str) -> NodeState:

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import Client
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_drops import (
     POD_NOT_PROGRAMMED,
     blocked_range,
@@ -19,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.c
     LocalPod,
     calico_name,
     calico_tables,
+    is_due,
     local_pods,
     stable_endpoints,
 )
@@ -32,6 +34,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     interface_names,
     intersect,
     single,
+    union,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DROP, REJECT
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
@@ -62,7 +65,7 @@ def _unprogrammed(view: NodeView, table: str, pods: list[LocalPod]) -> Iterator[
     endpoints = stable_endpoints(view) if pods else {}
     for local in pods:
         # Felix needs a moment for a new pod. Without its Pod, only a ready endpoint shows that it is not new.
-        if not (local.pod.is_settled if local.pod else local.address in endpoints and not view.workloads.pods):
+        if not (is_due(view, local.pod) if local.pod else local.address in endpoints and not view.workloads.pods):
             continue
         step = forward_drop(view, table, _packets(network_ranges(local.address), interface_names(local.interface),
                                                   single(1)))
@@ -79,18 +82,19 @@ def _covered_hosts(view: NodeView, table: str, chain: str) -> Iterator[Finding]:
     hosts = [(f"node {node.name}", text) for node in view.cluster.nodes.values() if node.name != view.node_name
              for text in node.node_ips.values()]
     hosts += [(local.title, local.address) for local in local_pods(view)]
-    model, covered = view.rules.models[table], {}
-    rules = [(Step("FORWARD", table, chain, position, text), rule)
-             for position, text in enumerate(model.chains[chain], 1) for rule in model.compiled(text)]
-    for step, rule in rules:
-        blocked = [verdict.branch.packets.destination for verdict in rule.run(Branch(Packets()))
-                   if verdict.name in (DROP, REJECT)]
-        covered[step] = [(name, address) for ranges in blocked for name, text in hosts
-                         if (address := intersect(ranges, view.addresses([text])))]
-    for step, named in covered.items():
+    model = view.rules.models[table]
+    addresses = [(name, address) for name, text in hosts if (address := view.addresses([text]))]
+    for rule in (rule for text in model.chains[chain] for rule in model.compiled(text)):
+        blocked = union(verdict.branch.packets.destination for verdict in rule.run(Branch(Packets()))
+                        if verdict.name in (DROP, REJECT))
+        named = [(name, address) for name, address in addresses if intersect(blocked, address)]
         deciding = forward_drop(view, table, _packets(single(1), UPLINK, named[0][1])) if named else None
         if deciding and calico_name(deciding.chain) == CIDR_BLOCK:
-            yield (old_chains(view, step) or blocked_range(deciding)).finding([name for name, _address in named])
+            cause = old_chains(view, deciding) or blocked_range(deciding)
+            # Without that object, the range can be an option of service_loop_block, whose user was warned.
+            if not any(item.get("kind") == "BGPConfiguration" for item in view.objects):
+                cause = cause._replace(code=RESTRICTED, fix=cause.fix or cause.code.fix)
+            yield cause.finding([name for name, _address in named])
 
 
 def _packets(source: Ranges, interface: Ranges, destination: Ranges) -> Packets:

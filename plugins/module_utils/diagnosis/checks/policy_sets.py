@@ -83,13 +83,18 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
     for address, ports in stable_endpoints(view).items():
         for port in ports if address not in own else ():
             endpoints.setdefault(port.partition(":")[0], {}).setdefault(address, set()).add(port)
-    services = {name: labels_of(name.partition("/")[0], selector, workloads.namespaces)
-                for name, selector in workloads.selectors.items() if name in endpoints}
+    services: dict[str, dict[str, dict[str, str]]] = {}
+    for name in workloads.selectors.keys() & endpoints.keys():
+        namespace = name.partition("/")[0]
+        services.setdefault(namespace, {})[name] = labels_of(namespace, workloads.selectors[name], workloads.namespaces)
+    namespaces = {name: labels_of(name, {}, workloads.namespaces) for name in services}
     for policy_set in sets:
         for local, labels in pods:
             if not policy_set.has(local.address) and policy_set.peer.selects(labels, True):
                 yield policy_set.lacks("a pod").finding([f"{local.title} at {local.address}"])
-        for name in (name for name, labels in services.items() if policy_set.peer.selects(labels, False)):
+        any_pod = policy_set.peer._replace(pod_terms=())
+        for name in sorted(name for namespace, inherited in namespaces.items() if any_pod.selects(inherited, False)
+                           for name, labels in services[namespace].items() if policy_set.peer.selects(labels, False)):
             for address, ports in endpoints[name].items():
                 if not policy_set.has(address):
                     yield policy_set.lacks("a pod").finding([address, *sorted(ports)])

@@ -11,6 +11,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import (
     calico_name,
+    is_due,
     live_table,
     local_pods,
 )
@@ -111,7 +112,7 @@ def _unknown_interface(drop: Cause, view: NodeView | None, exchange: Exchange) -
     pod = next((local.pod for local in local_pods(view) if local.interface == interface), None)
     title = pod.title if pod else address_in(view, packets.destination if is_incoming else packets.source)
     text = f"Felix has not programmed the pod {title}, so Calico drops its packets as those of the unknown interface "
-    if pod and not pod.is_settled:
+    if pod and not is_due(view, pod):
         return drop._replace(code=UNCERTAIN, outcome=UNKNOWN, preposition="", fix="Ask again in a minute",
                              text=f"{text}{interface}. The pod is just starting or ending")
     return drop._replace(code=POD_NOT_PROGRAMMED, preposition="", text=text + interface)

@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import SETTLING_SECONDS, Pod
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import configuration_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX
@@ -47,10 +47,10 @@ def calico_name(chain: str) -> str:
 def local_pods(view: NodeView) -> list[LocalPod]:
     """Return the Pods that the node still shows, and the addresses that it routes to an interface of Calico."""
     routing, links = view.rules.routing, _interfaces(view)
-    routed = {route.interfaces[0]: view.rules.address_text(address) for route in (routing.routes if routing else ())
+    routed = {route.interfaces[0]: view.rules.address_text(number) for route in (routing.routes if routing else ())
               if route.type == UNICAST and not route.gateway and route.interfaces
               and route.interfaces[0].startswith("cali")
-              and (address := only(network_ranges(route.network))) is not None}
+              and (number := only(network_ranges(route.network))) is not None}
     by_hash, by_address = {name[-_HASH_LENGTH:]: name for name in links}, {text: name for name, text in routed.items()}
     pods = []
     for pod in (pod for pod in view.workloads.pods if not pod.is_host_network):
@@ -65,6 +65,12 @@ def local_pods(view: NodeView) -> list[LocalPod]:
                 if route.type == UNICAST and not route.gateway and route.interfaces:
                     pods.append(LocalPod(route.interfaces[0], address, pod))
     return [*pods, *(LocalPod(name, address, None) for name, address in routed.items())]
+
+
+def is_due(view: NodeView, pod: Pod) -> bool:
+    """Return whether Felix has had time for a pod. Without a network, the pod may never start or settle."""
+    read_at = view.workloads.read_at
+    return not pod.is_terminating and (not read_at or read_at - pod.created >= SETTLING_SECONDS)
 
 
 def pod_title(view: NodeView, address: str, interface: str = "") -> str:

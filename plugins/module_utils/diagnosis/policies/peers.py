@@ -12,6 +12,7 @@ import base64
 import hashlib
 import re
 from collections.abc import Iterator, Mapping, Sequence
+from functools import cache
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import NETWORK_POLICY, Policy
@@ -22,7 +23,7 @@ _NAMESPACE, _ORCHESTRATOR = "projectcalico.org/namespace", "projectcalico.org/or
 _OF_NAMESPACE = "pcns."
 #: The characters of the hash that fit into the name of a set.
 _ID_LENGTH = 23
-_label_in = re.compile(r"(?:!?has\()?([\w./-]+)").match
+_ADDED_BY_CALICO = (_OF_NAMESPACE, "pcsa.", "projectcalico.org/")
 _simple_term = re.compile(r"""\s*(?:(!?has\([\w./-]+\))|([\w./-]+)\s*([=!]=)\s*['"]([^'"]*)['"])\s*""").fullmatch
 _OPERATORS = {"In": "{key} in {{{values}}}", "NotIn": "{key} not in {{{values}}}", "Exists": "has({key})",
               "DoesNotExist": "!has({key})"}
@@ -43,12 +44,22 @@ class Peer(NamedTuple):
     def selects(self, labels: Mapping[str, str], is_complete: bool) -> bool:
         """Return whether it certainly selects a pod. ``labels``: a result of :func:`labels_of`."""
         for term in (*self.namespace_terms, *self.pod_terms):
-            label = _label_in(term)
-            is_known = label and (label[1] in labels or (
-                is_complete and not label[1].startswith((_OF_NAMESPACE, "pcsa.", "projectcalico.org/"))))
-            if not is_known or not selects(term, labels):
+            label = _label_of(term)
+            is_known = label in labels or (is_complete and label and not label.startswith(_ADDED_BY_CALICO))
+            if not is_known or not _holds(term, labels.get(label)):
                 return False
         return True
+
+
+@cache
+def _label_of(term: str) -> str:
+    match = re.match(r"(?:!?has\()?([\w./-]+)", term)
+    return match[1] if match else ""
+
+
+@cache
+def _holds(term: str, value: str | None) -> bool:
+    return selects(term, {} if value is None else {_label_of(term): value})
 
 
 def labels_of(namespace: str, pod_labels: Mapping[str, str],
