@@ -28,6 +28,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_
 
 _MAX_WARNINGS = 20
 _KINDS_BY_LOWER = {kind.lower(): kind for kind in KEPT_FIELDS}
+_GROUPS = ("", "core", "discovery.k8s.io", "networking.k8s.io", "projectcalico.org", "crd.projectcalico.org")
 _MANAGED_BY = "endpointslice.kubernetes.io/managed-by"
 _LABEL_FIELD = f"metadata.labels[{SERVICE_LABEL}]"
 #: Comparing names takes long, so a name is suggested only among so many.
@@ -55,8 +56,12 @@ def inline_mistakes(option: str, values: Iterable[object]) -> list[str]:
 
 
 def mistyped_kinds(option: str, items: Iterable[Any]) -> list[str]:
-    """Return a warning for each kind that no module reads, but that nearly is one that a module reads."""
-    kinds = {item["kind"] for item in items if isinstance(item, dict) and isinstance(item.get("kind"), str)}
+    """Return a warning for each kind that no module reads, but that nearly is one that a module reads.
+
+    Other API groups have kinds of their own, with any names.
+    """
+    kinds = {item["kind"] for item in items if isinstance(item, dict) and isinstance(item.get("kind"), str)
+             and str(item.get("apiVersion")).rpartition("/")[0] in _GROUPS}
     return [f"{option}: objects of the kind {short_repr(kind)} are skipped. Did you mean {meant_kind(kind)}?"
             for kind in sorted(kinds - KEPT_FIELDS.keys()) if meant_kind(kind)]
 

@@ -14,17 +14,22 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import split_key
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import base_name
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import MOST_ROUTES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import legacy_advice
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.addresses import INTERFACES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import interface_names, union
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK
+
+_IPTABLES_TABLES = ("raw", "mangle", "nat", "filter")
 
 
 def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) -> tuple[RuleSet, list[str]]:
@@ -60,7 +65,10 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) 
         addresses = [*addresses, *([one for found in node.link_addresses().values() for one in found]
                                    or [split_key(key)[1] for key in servers])]
     own = Addresses.of_node(node, family, addresses)
-    return RuleSet(family, tables, own, partial(_find_set, node), routing, servers), notes
+    rules = RuleSet(family, tables, own, partial(_find_set, node), routing, servers)
+    if not routing and not node.is_live and node.has(INTERFACES):
+        rules.saved_interfaces = union(map(interface_names, node.read(INTERFACES)))
+    return rules, notes
 
 
 def _find_set(node: NodeState, name: str) -> CurrentSet | None:
@@ -84,6 +92,11 @@ def missing_parts(node: NodeState, rules: RuleSet) -> Iterator[str]:
     sets = {name for text in texts for name in re.findall(r"--match-set (\S+)", text) if not rules.find_set(name)}
     if sets:
         yield f"These ipsets are unknown without the output of ipset save: {one_line(', '.join(sorted(sets)))}"
+    if not texts and any(isinstance(table, NftTable) and name.partition(" ")[2] in _IPTABLES_TABLES
+                         and any(chain.isupper() for chain in rules.models[name].chains)
+                         for name, table in rules.tables.items()):
+        yield ("nft lists the rules of iptables only approximately, so this result can be wrong. Save the output of "
+               f"{base_name(rules.family)}-save, too")
     yield from node.warnings
     if not node.has(NETWORK):
         parts = {"routes, sysctls and flows": True, "iptables rules": not texts,

@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     intersect,
     single,
     subtract,
+    union,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
@@ -31,6 +32,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 
 PODS, NODE_ITSELF, OUTSIDE, OTHER_NODES = "local pods", "the node", "outside", "other nodes"
 _POD_LINKS = ("veth", "bridge", "netkit")
+_LINK_LOCAL = ("169.254.0.0/16", "fe80::/10")
 _FAR_AWAY = {IPV4: "198.51.100.199", IPV6: "2001:db8:ffff::199"}
 #: Nothing is sent there. Rules treat the networks for documentation as private, so these are addresses of the internet.
 INTERNET = {IPV4: "11.22.33.44", IPV6: "2a00:11:22::44"}
@@ -72,14 +74,36 @@ def peer_nodes(view: NodeView) -> list[Client]:
             if not intersect(address, view.rules.local)]
 
 
+def pod_interfaces(view: NodeView, pod: Ranges) -> Ranges:
+    """Return the interfaces that can lead to a local pod, if routes are unknown; otherwise any.
+
+    An interface whose addresses are all outside of the pods' networks, such as that of a VPN, is none of them.
+    """
+    if view.rules.routing or not intersect(pod, view.pod_networks):
+        return ANY
+    addresses = {name: subtract(view.addresses(texts), view.addresses(_LINK_LOCAL))
+                 for name, texts in view.state.link_addresses().items()}
+    return subtract(view.rules.saved_interfaces, union(
+        interface_names(name) for name, own in addresses.items()
+        if own and not intersect(own, view.pod_networks))) or ANY
+
+
+def local_pods(view: NodeView) -> tuple[Ranges, Ranges]:
+    """Return the value of ``Host.local_pods``."""
+    pods = union(single(address) for address, node in view.pod_endpoints.items() if node == view.node_name)
+    return intersect(pods, view.pod_networks), pod_interfaces(view, pods)
+
+
 def _pods(view: NodeView) -> Iterator[Client]:
     routing, node = view.rules.routing, view.cluster.nodes.get(view.options.node_name)
     if routing is None:
-        yield from (Client(one, ANY) for one in host_in(view, view.addresses(node.pod_cidrs if node else ())))
+        yield from (Client(address, pod_interfaces(view, address))
+                    for address in host_in(view, view.addresses(node.pod_cidrs if node else ())))
         return
     for route in view.pod_routes:
         if route.type == UNICAST and not route.gateway and any(
-                routing.links[name].kind in _POD_LINKS for name in route.interfaces):
+                routing.links[name].kind in _POD_LINKS and not routing.links[name].is_down
+                for name in route.interfaces):
             network = network_ranges(route.network)
             if not intersect(network, view.node_addresses):
                 yield from (Client(one, interface_names(route.interfaces[0])) for one in host_in(view, network))

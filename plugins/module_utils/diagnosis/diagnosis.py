@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_checks
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import read_all_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, UNKNOWN, WORKS, Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import local_pods
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.iptables_view import IptablesView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
@@ -65,7 +66,10 @@ def read_view(context: RunContext, mode: str, family: str, cluster: Cluster, opt
     rules, notes = read_all_rules(context.node, family, [*options.local_addresses, *options.node_ips.values()])
     view = _VIEWS[mode]
     other_backend = () if view.mode.table else _other_backend(context, rules)
-    return view(context.node, rules, cluster, options, pools, other_backend, changing, objects), notes
+    node_view = view(context.node, rules, cluster, options, pools, other_backend, changing, objects)
+    if not rules.routing and context.node.link_addresses():
+        rules.local_pods = local_pods(node_view)
+    return node_view, notes
 
 
 def node_findings(context: RunContext, mode: str = "") -> list[Finding]:

@@ -5,11 +5,12 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNCERTAIN, UNKNOWN, Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate import forwarding
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DROP, NOTRACK, REJECT
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import rules
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import NOTRACK, REJECT
 
 BLOCKED = Code(
     "blocked", BROKEN,
@@ -30,13 +31,14 @@ RP_FILTER = Code("rp-filter", BROKEN, "packets arrive on another interface than 
                  "Correct the route to the source, or set rp_filter to 2 (loose) on this interface")
 MARTIAN = Code("martian", BROKEN, "packets on an interface have a loopback address, or the node's own as their source",
                "Use another address, or set the sysctl to 1")
+LINK_DOWN = Code("link-down", BROKEN, "a link that the packets need is switched off or has no carrier",
+                 "Bring the link up, or remove the routes that use it")
 
 #: By the effect of the step in which the kernel itself drops packets.
 _KERNEL_CODES = {forwarding.LOST_REPLY: REPLY_NOT_TRANSLATED, forwarding.FORWARDING: FORWARDING_OFF,
                  forwarding.BRIDGE: BRIDGE_NETFILTER_OFF, forwarding.UNROUTABLE: NO_ROUTE,
-                 forwarding.REVERSE_PATH: RP_FILTER, forwarding.MARTIAN: MARTIAN}
+                 forwarding.REVERSE_PATH: RP_FILTER, forwarding.MARTIAN: MARTIAN, forwarding.LINK_DOWN: LINK_DOWN}
 _PACKETS = ("requests", "replies", "later packets")
-_VERBS = {DROP: ("are dropped", "by"), REJECT: ("are rejected", "by")}
 
 
 def drop_of(exchange: Exchange) -> Cause:
@@ -45,7 +47,11 @@ def drop_of(exchange: Exchange) -> Cause:
     untracking = exchange.last_step(NOTRACK) if step.effect == forwarding.LOST_REPLY else None
     if untracking:
         return Cause(UNTRACKED, f"{packets} are untracked", untracking, "because of", in_reply=in_reply)
+    if exchange.last.verdict == rules.UNKNOWN:
+        if not step.table:
+            return Cause(UNCERTAIN, step.rule, outcome=UNKNOWN)
+        return Cause(UNCERTAIN, f"{packets} cannot be followed", step, "past", UNKNOWN, in_reply)
     if not step.table:
         return Cause(_KERNEL_CODES[step.effect], f"{packets} are lost, because {step.rule}", in_reply=in_reply)
-    verb, preposition = _VERBS.get(step.effect, ("cannot be followed", "past"))
-    return Cause(BLOCKED, f"{packets} {verb}", step, preposition, in_reply=in_reply)
+    return Cause(BLOCKED, f"{packets} are {'rejected' if step.effect == REJECT else 'dropped'}", step, "by",
+                 in_reply=in_reply)

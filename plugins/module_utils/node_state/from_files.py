@@ -79,7 +79,7 @@ class SavedState(NodeState):
             self.facts.update(self._once("network", lambda: network_facts(self._content, self.warnings)))
         with suppress(BackendError):
             if part.files and (value := part.from_files(*map(self._content, part.files))) is not None:
-                self.facts[part.key] = value
+                self.facts.setdefault(part.key, value)
 
     def _read_sets(self) -> Mapping[str, CurrentSet]:
         sets: Mapping[str, CurrentSet] = self._content(_IPSETS)

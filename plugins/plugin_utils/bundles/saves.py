@@ -23,10 +23,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_file
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import read_collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import Member, has_members, members_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts import ADDRESSES, COLLECTED, HOSTNAME
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts import (
+    ADDRESSES,
+    COLLECTED,
+    HOSTNAME,
+    OBJECTS,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.nodes import describe_nodes, internal_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import objects_in
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
+
+_in_export = re.compile(r"(?:^|/)(?:cluster-scoped-resources|namespaces)/").search
 
 
 class SavedNode(NamedTuple):
@@ -86,9 +93,15 @@ def _nodes(source: str) -> tuple[dict[str, list[Member]], bool]:
         nodes: dict[str, list[Member]] = {}
         for one in parts:
             nodes.setdefault(one.node or hosts[one.bundle], []).append(one)
-        return nodes, any(one.bundle for one in members)
+        return nodes, any(one.bundle for one in members) or (not nodes and _is_export(source, members))
 
     return once_per_run(C.DEFAULT_LOCAL_TMP, "nodes", [source], index)
+
+
+def _is_export(source: str, members: Sequence[Member]) -> bool:
+    """Return whether a tool such as must-gather has exported objects. Users put their own files side by side."""
+    return any(member.part == OBJECTS and (not os.path.isdir(source) or _in_export(member.file.title[len(source):]))
+               for member in members)
 
 
 def _host_of(bundle: str, members: Sequence[Member]) -> str:

@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients im
     OTHER_NODES,
     OUTSIDE,
     PODS,
+    pod_interfaces,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import hop_causes
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import POD
@@ -35,6 +36,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.conne
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+    ANY,
     Ranges,
     intersect,
     only,
@@ -93,10 +95,11 @@ class Way(NamedTuple):
 def ways_through(question: Question, view: NodeView, request: Request) -> Iterator[Way]:
     """Yield all ways. Raises ``NetfilterError``."""
     rules, destination = view.rules, network_ranges(request.destination)
+    is_local_pod = request.source and not request.sender and question.source.node == view.node_name
     sent, from_node = with_interfaces(rules, Packets(
         network_ranges(request.source) if request.source else sender(rules, destination), destination,
         single(protocol_number(question.frontend.protocol)), single(_SOURCE_PORT), single(request.port),
-        state=NEW))
+        in_interface=pod_interfaces(view, network_ranges(request.source)) if is_local_pod else ANY, state=NEW))
     exchanges = connect(rules, Branch(sent), from_node, all_steps=True)
     client_kind = _client_kind(question, request, from_node)
     hops = [_hop(question, view, request, client_kind, sent, exchange) for exchange in exchanges]

@@ -12,7 +12,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, UNCERTAIN, Cause
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
+    NOT_DIAGNOSED,
+    UNCERTAIN,
+    UNKNOWN,
+    Cause,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import (
     NODE_ITSELF,
@@ -30,6 +35,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view impor
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange, connect, sender
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import as_sent
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Observer, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     ANY,
@@ -126,6 +132,8 @@ def _trace(view: NodeView, delivery: Delivery, clients: Mapping[str, Sequence[Cl
         address, port = delivery.values[2:] if kind == OTHER_NODES else delivery.values[:2]
         for client in (one for one in sample if one.address != endpoint or kind == NODE_ITSELF):
             sent = client.packets(delivery.port.key.protocol, address, port)
+            sent = sent._replace(in_interface=intersect(sent.in_interface, rules.saved_interfaces),
+                                 out_interface=rules.saved_interfaces)
             problem = _problem(intent, sent, connect(rules, Branch(sent, observer=observer), kind == NODE_ITSELF))
             if problem is None:
                 problems.pop(kind, None)
@@ -149,15 +157,26 @@ def _problem(intent: Intent, sent: Packets, exchanges: Sequence[Exchange]) -> _P
         return None
     if len(failing) == len(exchanges):
         # If one of the ways may be intended, the failure may be.
-        return _merged(min((cause for _branch, cause in failing), key=lambda cause: cause.code.severity == BROKEN))
+        return _merged(min((cause for _branch, cause in failing),
+                           key=lambda cause: (cause.outcome != UNKNOWN, cause.code.severity == BROKEN)))
     for branch, cause in failing:
         if not branch.assumptions and as_sent(branch, sent).entered == sent:
             return _Problem(cause.code, f"at random, {_merged(cause).text}")
     branch, cause = failing[0]
+    # A condition has no bearing on a failure that happens with both of its answers.
+    branch = branch._replace(assumptions=tuple(
+        (condition, answer) for condition, answer in branch.assumptions
+        if not _fails_anyway(condition, branch, [other for other, same in failing if same == cause])))
     reported = conditional(cause, branch, intent.view)
     if reported == cause or not (branch.assumptions or intent.view.rules.routing):
         return None
     return _Problem(reported.code, reported.evidence, cause.evidence if reported.code == UNCERTAIN else "")
+
+
+def _fails_anyway(condition: Assumption, branch: Branch, failing: Sequence[Branch]) -> bool:
+    """Return whether the same packets also fail with the other answer to a condition."""
+    opposite = {(other, answer != (other == condition)) for other, answer in branch.assumptions}
+    return any(other.packets == branch.packets and set(other.assumptions) == opposite for other in failing)
 
 
 def _merged(cause: Cause) -> _Problem:

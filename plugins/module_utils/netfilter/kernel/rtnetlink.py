@@ -33,6 +33,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.rou
     Route,
     with_next_hops,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tc_filters import filtered_links
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 
 # Constants of linux/rtnetlink.h, if_link.h, if_addr.h, if_tunnel.h, neighbour.h, nexthop.h and fib_rules.h.
@@ -71,8 +72,11 @@ def read_network() -> dict[str, Any]:
         link_messages = [(*_LINK.unpack_from(message)[3:5], dict(attributes(message, _LINK.size)))
                          for message in kernel.dump(_GET_LINK, bytes(_LINK.size))]
         addresses = kernel.dump(_GET_ADDRESS, bytes(_ADDRESS.size))
-    names = {index: _name(fields[_NAME]) for index, _flags, fields in link_messages}
-    links = {names[index]: _link(index, flags, fields, names) for index, flags, fields in link_messages}
+        names = {index: _name(fields[_NAME]) for index, _flags, fields in link_messages}
+        links = {names[index]: _link(index, flags, fields, names) for index, flags, fields in link_messages}
+        filtered = filtered_links(kernel, {link.index for link in links.values() if link.kind == "ifb"})
+    for name in (names[index] for index in filtered if index in names):
+        links[name] = links[name]._replace(others=(*links[name].others, "the tc filter"))
     for message in addresses:
         family, length, _flags, _scope, index = _ADDRESS.unpack_from(message)
         fields = dict(attributes(message, _ADDRESS.size))

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import re
-from typing import Any
+from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import interfaces
@@ -18,7 +18,15 @@ def _routes(routes: Any) -> list[LocalRoute]:
     return [LocalRoute(*route) for route in routes]
 
 
-def _parse_ip_addr(text: str, _skipped: list[int]) -> dict[str, list[str]]:
+class _Listing(NamedTuple):
+    """The output of ``ip addr``."""
+
+    addresses: dict[str, list[str]]
+    #: False if interfaces can be missing, as with ``-o``, ``-4`` or ``show NAME``.
+    is_complete: bool
+
+
+def _parse_ip_addr(text: str, _skipped: list[int]) -> _Listing:
     links: dict[str, list[str]] = {}
     current: list[str] = []
     for name, address in re.findall(r"(?m)^ *\d+: ([^\s:@]+)| inet6? ([0-9a-f.:]+)", text):
@@ -28,11 +36,13 @@ def _parse_ip_addr(text: str, _skipped: list[int]) -> dict[str, list[str]]:
             current.append(address)
     if not links:
         raise InputError("has no interface")
-    return links
+    return _Listing(links, " link/loopback " in text and " link/ether " in text)
 
 
+_FILE = SavedFile("ip-addr", "ip addr", _parse_ip_addr)
 INTERFACES: Part[list[str]] = Part(
-    "interfaces", "interfaces", read=lambda _node: sorted(interfaces.interfaces()), from_json=list, unknown=[])
+    "interfaces", "interfaces", read=lambda _node: sorted(interfaces.interfaces()), from_json=list, unknown=[],
+    files=[_FILE], from_files=lambda listing: sorted(listing.addresses) if listing.is_complete else None)
 ADDRESSES: Part[list[str]] = Part(
     "addresses", "addresses", read=lambda _node: interfaces.local_addresses(), from_json=list, unknown=[])
 LOCAL_ROUTES = Part(
@@ -42,4 +52,4 @@ BROADCAST_ROUTES = Part("broadcast routes", "broadcast routes", read=lambda _nod
 #: The addresses of each interface, without prefix lengths. On a node, ``NETWORK`` has them.
 SAVED_ADDRESSES: Part[dict[str, list[str]]] = Part(
     "saved addresses", "addresses", read=None, from_json=dict, unknown={},
-    files=[SavedFile("ip-addr", "ip addr", _parse_ip_addr)])
+    files=[_FILE], from_files=lambda listing: listing.addresses)

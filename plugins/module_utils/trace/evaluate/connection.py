@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, printable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import not_evaluated
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.later_packets import LaterPackets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, NodePath
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
@@ -91,7 +92,24 @@ def connect(rules: RuleSet, first: Branch, from_node: bool, all_steps: bool = Fa
             exchanges.append(Exchange(request))
         else:
             exchanges += _combine(request, list(LaterPackets(rules, later_path, request, from_node).ways()))
-    return exchanges
+    return [_with_doubt(rules, exchange) for exchange in exchanges]
+
+
+def _with_doubt(rules: RuleSet, exchange: Exchange) -> Exchange:
+    """Make a way that passes all rules unknown, if one of its links has a program or is of an unknown kind.
+
+    A way that fails stays so. Such programs are common, and seldom take packets past the rules.
+    """
+    if not (rules.routing and exchange.works):
+        return exchange
+    for end in (exchange.request, *exchange.later):
+        for interface in (end.branch.packets.in_interface, end.branch.packets.out_interface):
+            # Without a source, the packets can come from any link.
+            if interface not in (NO_INTERFACE, _OTHER_HOSTS) and (
+                    doubt := next(rules.routing.stack.doubts(interface), "")):
+                verdict = not_evaluated(exchange.last.branch, doubt)
+                return exchange._replace(later=(*exchange.later[:1], End(verdict.name, verdict.branch)))
+    return exchange
 
 
 def sender(rules: RuleSet, destination: Ranges) -> Ranges:
@@ -132,12 +150,13 @@ def arrival_interface(rules: RuleSet, source: Ranges) -> Ranges:
 def with_interfaces(rules: RuleSet, packets: Packets) -> tuple[Packets, bool]:
     """Return packets with the interfaces that they can have if none is given, and whether this node sends them."""
     from_node = not subtract(packets.source, rules.local)
+    possible = intersect(_OTHER_HOSTS, rules.saved_interfaces)
     if not from_node:
         source = subtract(packets.source, rules.received) or packets.source
         arrival = arrival_interface(rules, source) if packets.in_interface == ANY else packets.in_interface
-        packets = packets._replace(source=source, in_interface=_OTHER_HOSTS if arrival == ANY else arrival)
+        packets = packets._replace(source=source, in_interface=possible if arrival == ANY else arrival)
     if packets.out_interface == ANY and not rules.routing:
-        packets = packets._replace(out_interface=_OTHER_HOSTS)
+        packets = packets._replace(out_interface=possible)
     return packets, from_node
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route, table_name
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
@@ -34,7 +34,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing 
     UNICAST,
     Routing,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP, Verdict
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP, UNKNOWN, Verdict
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import (
     assume,
     in_field,
@@ -44,7 +44,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 
 #: The effects of steps in which the kernel itself drops packets.
 FORWARDING, UNROUTABLE, REVERSE_PATH, MARTIAN = "forwarding-off", "no-route", "rp-filter", "martian"
-BRIDGE, LOST_REPLY = "bridge-netfilter-off", "reply-not-translated"
+BRIDGE, LOST_REPLY, LINK_DOWN = "bridge-netfilter-off", "reply-not-translated", "link-down"
 _BRIDGES_ANYWAY = Assumption("it bridges translated packets although forwarding is off", "the version of the kernel")
 
 
@@ -53,11 +53,53 @@ def dropped(branch: Branch, effect: str, reason: str) -> Verdict:
     return Verdict(DROP, branch.after(Step("kernel", "", "", 0, reason, effect=effect)))
 
 
+def not_evaluated(branch: Branch, subject: str) -> Verdict:
+    """Return the verdict about packets that meet something else than a rule, whose effect is unknown."""
+    return Verdict(UNKNOWN, branch.after(Step("kernel", "", "", 0, f"{subject} is not evaluated", effect=UNKNOWN)))
+
+
+def arrive(host: Host, branch: Branch) -> Verdict:
+    """Return whether packets can come from their interface, and can be followed from there."""
+    routing, name = host.routing, only_interface(branch.packets.in_interface)
+    if routing is None or name is None or name not in routing.links:
+        return Verdict(ACCEPT, branch)
+    if name in routing.stack.vrfs:
+        return not_evaluated(branch, f"the VRF {routing.stack.vrfs[name]} of {name}")
+    return _on_dead_link(routing, branch, name) if routing.links[name].is_down else Verdict(ACCEPT, branch)
+
+
+def depart(host: Host, branch: Branch) -> list[Verdict]:
+    """Return whether packets can leave through the links of their route."""
+    routing, names = host.routing, branch.route.interfaces if branch.route else ()
+    dead = [name for name in names if name in routing.links and routing.links[name].is_down] if routing else []
+    if routing is None or not dead:
+        return [Verdict(ACCEPT, branch)]
+    if len(dead) == len(names):
+        return [_on_dead_link(routing, branch, dead[0])]
+    lost, passing = assume(Assumption(f"the kernel picks {' or '.join(dead)}", "the next hop"))(branch)
+    return list(filter(None, [lost and _on_dead_link(routing, lost, dead[0]), passing and Verdict(ACCEPT, passing)]))
+
+
+def _on_dead_link(routing: Routing, branch: Branch, name: str) -> Verdict:
+    return dropped(branch, LINK_DOWN, f"the link {name} is down" + (" (no carrier)" if routing.links[name].up else ""))
+
+
+def _on_unknown_route(routing: Routing, branch: Branch, route: Route) -> Verdict | None:
+    if route.others or route.selector:
+        return not_evaluated(branch, f"`{' '.join(route.others) or route.selector}` of the route to {route.network}")
+    if vrf := next((routing.stack.vrfs[name] for name in route.interfaces if name in routing.stack.vrfs), ""):
+        return not_evaluated(branch, f"the VRF {vrf}")
+    if routing.stack.vrfs and route == NO_ROUTE and branch.packets.in_interface == NO_INTERFACE:
+        return not_evaluated(branch, "whether the process is in a VRF")
+    return None
+
+
 def route_output(host: Host, branch: Branch) -> list[Verdict]:
     """Return the packets of a process with their routes, unless they have one."""
     if host.routing is None:
         return [Verdict(ACCEPT, branch)]
-    return [_without_route(one) or _with_loopback_address(host.routing, one, (one.route or NO_ROUTE).interfaces[0])
+    return [_on_unknown_route(host.routing, one, one.route or NO_ROUTE) or _without_route(one)
+            or _with_loopback_address(host.routing, one, (one.route or NO_ROUTE).interfaces[0])
             or Verdict(ACCEPT, one) for one in ([branch] if branch.route else host.routing.look_up(branch))]
 
 
@@ -72,7 +114,8 @@ def route_input(host: Host, branch: Branch, by_bridge: bool = False) -> Iterator
         yield Verdict(ACCEPT, groups._replace(route=Route(0, "", "broadcast", 0, ("lo",))))
     for one in routing.look_up(others) if others else ():
         failure = (_with_loopback_address(routing, one._replace(route=None), interface)
-                   or _without_forwarding(routing, one, interface) or _without_route(one))
+                   or _without_forwarding(routing, one, interface)
+                   or _on_unknown_route(routing, one, one.route or NO_ROUTE) or _without_route(one))
         if failure and by_bridge and stays_on_bridge(one) and _without_forwarding(routing, one, interface):
             passing, lost = assume(_BRIDGES_ANYWAY)(one) if host.family == IPV4 else (one, None)
             yield from filter(None, [passing and Verdict(ACCEPT, passing),
@@ -89,7 +132,7 @@ def _without_route(branch: Branch) -> Verdict | None:
         return None
     if route.type in (NO_ROUTE.type, UNICAST, *RECEIVED):
         return dropped(branch, UNROUTABLE, "there is no route to the destination")
-    table = "" if route.table == MAIN_TABLE else f" table {route.table}"
+    table = "" if route.table == MAIN_TABLE else f" table {table_name(route.table)}"
     return dropped(branch, UNROUTABLE, f"the route is `{route.type} {route.network}{table}`" if route.network else
                    f"the routing rule {route.metric} (ip rule) has the action {route.type}")
 
@@ -128,8 +171,10 @@ def _check_source(host: Host, routing: Routing, branch: Branch, interface: str) 
         return
     leaving = NO_INTERFACE if route.type in RECEIVED else interface_names(route.interfaces[0])
     for back, one in routing.way_back(other, leaving, bool(routing.sysctl(interface, "src_valid_mark"))):
+        if back.selector or (back.others and not back.interfaces):
+            yield not_evaluated(one, f"rp_filter with the route to {back.network}")
         # On an interface without an address, the loose mode is strict.
-        if back.type == UNICAST and (interface in back.interfaces or (mode != 1 and routing.networks(interface))):
+        elif back.type == UNICAST and (interface in back.interfaces or (mode != 1 and routing.networks(interface))):
             yield Verdict(ACCEPT, one)
         else:
             yield dropped(one, REVERSE_PATH, f"rp_filter is {mode} on {interface}, and " + (

@@ -37,6 +37,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     intersect,
     only,
     only_interface,
+    subtract,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import assume
@@ -76,6 +77,12 @@ class LaterPackets:
             first, original = self._first, self._first.original_source
             self._first = first._replace(packets=_from_client_port(first.packets), original_source=original and (
                 original[0], original[1] and self._sent.source_port))
+        pods, interfaces = rules.local_pods
+        if pods:
+            request.branch.observe(self._received.destination, pods)
+        if pods and not subtract(self._received.destination, pods):
+            self._received = self._received._replace(
+                out_interface=intersect(self._received.out_interface, interfaces) or self._received.out_interface)
         self._is_tcp = self._sent.protocol == TCP
 
     def ways(self) -> Iterator[tuple[End, ...]]:
@@ -103,9 +110,11 @@ class LaterPackets:
 
     def _needs_rare_port(self, reply: End) -> bool:
         """Return whether a reply is lost only if masquerading picks one of a few ports, such as that of a tunnel."""
+        lost = reply.branch.entered.destination_port
         picked, hit = (sum(end - first for first, end in zip(ports[::2], ports[1::2]))
-                       for ports in (self._received.source_port, reply.branch.entered.destination_port))
-        return only(self._sent.source_port) is not None and hit * 10_000 < picked
+                       for ports in (self._received.source_port, lost))
+        # A reply that was translated back has the client's port, whichever one was picked.
+        return only(self._sent.source_port) is not None and lost != self._sent.source_port and hit * 10_000 < picked
 
     def _follow(self, earlier: Branch, flow: _Flow, from_server: bool, flags: int = 0) -> Iterator[tuple[End, _Flow]]:
         """Yield the ends of the next packet. ``flags``: those of TCP besides ACK."""

@@ -12,8 +12,10 @@ from typing import NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import (
     BRIDGE,
+    arrive,
     bridge_bypass,
     bridged,
+    depart,
     dropped,
     on_ports,
     route_input,
@@ -21,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwa
     stays_on_bridge,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.hooks import Hooks
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.lower_links import on_lower_links
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
@@ -109,10 +112,12 @@ class NodePath:
         branch = branch._replace(untracked_state=INVALID).restrict(OUT_INTERFACE, NO_INTERFACE)
         if from_node:
             self._send(branch.restrict(IN_INTERFACE, NO_INTERFACE))
-        elif self._rules.routing and self._is_bridge(branch.packets.in_interface):
-            self._enter_bridge(self._rules.routing, branch)
-        else:
-            self._receive(self._pass([branch], "INGRESS", "PREROUTING"))
+            return self._ends
+        for arrived in self._pass_lower_links(self._accepted([arrive(self._rules, branch)]), "INGRESS"):
+            if self._rules.routing and self._is_bridge(arrived.packets.in_interface):
+                self._enter_bridge(self._rules.routing, arrived)
+            else:
+                self._receive(self._pass([arrived], "INGRESS", "PREROUTING"))
         return self._ends
 
     def _receive(self, branches: Iterable[Branch]) -> None:
@@ -151,7 +156,8 @@ class NodePath:
                                     for one in passing], "BRIDGE FORWARD")
         passing = self._pass_ports(self._pass(passing, *["FORWARD"] * calls_ip), LATE_FORWARD)
         passing = self._pass_ports(_arrived_on(NO_INTERFACE, passing), "BRIDGE POSTROUTING")
-        self._finish(_arrived_on(bridge, self._pass_ports(self._pass(passing, *["POSTROUTING"] * calls_ip), "EGRESS")))
+        passing = self._pass_ports(self._pass(passing, *["POSTROUTING"] * calls_ip), "EGRESS")
+        self._finish(_arrived_on(bridge, self._pass_lower_links(passing, "EGRESS")))
 
     def _send(self, branch: Branch) -> None:
         """Handle packets of a process on this node."""
@@ -203,11 +209,17 @@ class NodePath:
         return [local] if local else [], [remote.restrict(OUT_INTERFACE, interface)] if remote else []
 
     def _leave(self, branches: Iterable[Branch]) -> None:
-        for one in branches:
+        for one in self._accepted(verdict for branch in branches for verdict in depart(self._rules, branch)):
             passing = self._pass(_arrived_on(NO_INTERFACE, [one]), "EGRESS")
             if self._is_bridge(one.packets.out_interface):
                 passing = self._pass_ports(passing, "BRIDGE OUTPUT", "BRIDGE POSTROUTING", "EGRESS")
-            self._finish(_arrived_on(one.packets.in_interface, passing))
+            self._finish(_arrived_on(one.packets.in_interface, self._pass_lower_links(passing, "EGRESS")))
+
+    def _pass_lower_links(self, passing: list[Branch], hook: str) -> list[Branch]:
+        if not self._rules.routing:
+            return passing
+        return self._accepted(verdict for branch in passing for verdict in on_lower_links(
+            self._rules, hook, branch, partial(self._hooks.run, hook)))
 
     def _is_bridge(self, interface: Ranges) -> bool:
         return bool(self._rules.routing and self._rules.routing.is_bridge(only_interface(interface)))

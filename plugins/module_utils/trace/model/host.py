@@ -13,7 +13,7 @@ from typing import NamedTuple, Optional
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, CurrentSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, single, union
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, Ranges, single, union
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import MULTICAST, network_ranges
 
@@ -62,6 +62,10 @@ class Host:
         self.find_set = lru_cache(maxsize=None)(find_set)
         #: None if routes and sysctls are unknown. Packets are then forwarded, to any interface.
         self.routing = routing
+        #: The interfaces that exist, if routes are unknown and saved files list them.
+        self.saved_interfaces = ANY
+        #: If routes are unknown: the addresses of some local pods, and the interfaces that can lead to them.
+        self.local_pods: tuple[Ranges, Ranges] = ((), ANY)
         self._by_interface = addresses.by_interface
 
     def interface_addresses(self, name: str | None) -> Ranges | None:

@@ -10,10 +10,12 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route, table_name
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import Network
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.links import Links
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
     ANY,
@@ -52,15 +54,18 @@ class _Table:
     def __init__(self, routes: Iterable[Route], suppressed: int) -> None:
         """``suppressed``: routes with a prefix of at most this length count as none."""
         starts: dict[int, Route | None] = {0: None}
+        listed = list(routes)
+        plain = {route.network for route in listed if not route.selector}
+        #: The routes that only some packets use, and whether their network also has one for all.
+        self._selective = [(route, route.network in plain) for route in listed if route.selector]
         enclosing: list[tuple[int, Route | None]] = [(ANY[1] + 1, None)]
-        ordered = sorted(((network_ranges(one.network), one) for one in reversed(list(routes))),
+        ordered = sorted(((network_ranges(one.network), one) for one in reversed(listed) if not one.selector),
                          key=lambda pair: (pair[0][0], -pair[0][1], -pair[1].metric))
         for (first, end), route in [*ordered, ((ANY[1], ANY[1]), NO_ROUTE)]:
             while enclosing[-1][0] <= first:
                 closed = enclosing.pop()[0]
                 starts[closed] = enclosing[-1][1]
-            skipped = route.type == "throw" or (
-                route.type == UNICAST and int(route.network.partition("/")[2]) <= suppressed)
+            skipped = route.type == "throw" or (route.type == UNICAST and _length(route) <= suppressed)
             starts[first] = None if skipped else route
             enclosing.append((end, starts[first]))
         self._starts = sorted(starts)
@@ -71,7 +76,21 @@ class _Table:
         self._addresses = {effect: union(ranges) for effect, ranges in parts.items()}
 
     def look_up(self, branch: Branch) -> Iterator[Branch]:
-        """Yield the packets with their routes; without one if the table has none."""
+        """Yield the packets with their routes; without one if the table has none. The usual route is the last."""
+        usual = list(self._usual(branch))
+        for route, has_plain in self._selective:
+            entering, usual = usual, []
+            for part in entering:
+                if part.route and _length(part.route) > _length(route):
+                    usual.append(part)
+                    continue
+                selected, others = split_all(part, _route_selectors(route, has_plain))
+                usual += others
+                if selected is not None:
+                    yield selected._replace(route=route)
+        yield from usual
+
+    def _usual(self, branch: Branch) -> Iterator[Branch]:
         rest: Branch | None = branch
         while rest is not None:
             route = self._routes[bisect_right(self._starts, rest.packets.destination[0]) - 1]
@@ -80,8 +99,23 @@ class _Table:
                 yield matching._replace(route=route)
 
 
+def _length(route: Route) -> int:
+    return int(route.network.partition("/")[2])
+
+
+def _route_selectors(route: Route, has_plain: bool) -> Iterator[Split]:
+    yield in_field(field.DESTINATION, network_ranges(route.network))
+    word, _blank, value = route.selector.partition(" ")
+    # Beside a route with a source, the kernel can skip the plain one for all other sources.
+    if word == "from" and not has_plain:
+        yield in_field(field.SOURCE, network_ranges(value))
+    yield assume(Assumption(f"the route `{route.network} {route.selector}` decides", "the choice of the route"))
+
+
 def _effect(route: Route | None) -> object:
     """Return what routes have in common that treat packets equally on this node."""
+    if route and route.others:
+        return route
     if route and route.type == "local":
         # In IPVS mode, each service has such a route.
         return route.type, route.interfaces
@@ -95,11 +129,13 @@ class Routing:
         self.family = family
         self.links, self.sysctls = network.links, network.sysctls
         self.routes = [route for route in network.routes[family] if not route.selector]
-        self._rules = [(rule, list(_selectors(rule))) for rule in network.rules[family] or _DEFAULT_RULES]
+        self.stack = Links(network.links)
+        self._rules = [(rule, list(_selectors(rule, self.stack.in_vrfs)))
+                       for rule in network.rules[family] or _DEFAULT_RULES]
         #: Whether routes can depend on more than the destination.
         self.has_selectors = any(selectors for _rule, selectors in self._rules)
         self._table = lru_cache(maxsize=None)(
-            lambda table, suppressed: _Table((one for one in self.routes if one.table == table), suppressed))
+            lambda table, suppressed: _Table((one for one in network.routes[family] if one.table == table), suppressed))
 
     def look_up(self, branch: Branch, priority: int = 0) -> list[Branch]:
         """Return the packets with their routes. ``priority``: that of the first routing rule."""
@@ -144,12 +180,12 @@ class Routing:
     def overriding_rule(self, address: Ranges) -> str:
         """Return a text if a routing rule keeps the main table's own route to an address from being used."""
         route, none = self.route_to(address), single(0)
-        [usual] = self._table(MAIN_TABLE, 0).look_up(Branch(Packets(none, address, none, none, none, none)))
+        *_selected, usual = self._table(MAIN_TABLE, 0).look_up(Branch(Packets(none, address, none, none, none, none)))
         if route.table == MAIN_TABLE or not usual.route or usual.route.type != UNICAST:
             return ""
         way = f"via {route.gateway}" if route.gateway else f"dev {', '.join(route.interfaces)}"
-        return (f"a routing rule (ip rule) selects the route `{route.network} {way} table {route.table}` for pods, "
-                "instead of their route in the main table")
+        return (f"a routing rule (ip rule) selects the route `{route.network} {way} table {table_name(route.table)}` "
+                "for pods, instead of their route in the main table")
 
     def networks(self, interface: str) -> list[str]:
         """Return the addresses of an interface with their prefix lengths, except link-local ones."""
@@ -195,7 +231,7 @@ def _ipv6_distance(network: str, destination: int) -> int:
     return max((network_ranges(address)[0] ^ destination).bit_length(), 128 - int(length))
 
 
-def _selectors(rule: Mapping[str, Any]) -> Iterator[Split]:
+def _selectors(rule: Mapping[str, Any], in_vrfs: Ranges) -> Iterator[Split]:
     for name, position in (("from", field.SOURCE), ("to", field.DESTINATION)):
         if name in rule:
             yield in_field(position, network_ranges(rule[name]))
@@ -212,4 +248,7 @@ def _selectors(rule: Mapping[str, Any]) -> Iterator[Split]:
     if "fwmask" in rule:
         yield lambda branch: decided(branch, not (branch.mark ^ rule.get("fwmark", 0)) & rule["fwmask"])
     for name in rule["others"]:
-        yield assume(f"{name} of the routing rule {rule['priority']}")
+        if name == "l3mdev":
+            yield in_field(field.IN_INTERFACE, in_vrfs)
+        else:
+            yield assume(f"{name} of the routing rule {rule['priority']}")

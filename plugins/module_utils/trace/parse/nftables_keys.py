@@ -68,9 +68,11 @@ _ICMP_TYPES = {
 TRANSPORTS = ("tcp", "udp", "udplite", "sctp", "dccp", "icmp", "icmpv6", "igmp", "esp", "ah", "gre")
 _FIELDS = {"saddr": field.SOURCE, "daddr": field.DESTINATION, "sport": field.SOURCE_PORT,
            "dport": field.DESTINATION_PORT, "proto-src": field.SOURCE_PORT, "proto-dst": field.DESTINATION_PORT}
-_OPERATORS = {"&": int.__and__, "|": int.__or__, "^": int.__xor__, "<<": int.__lshift__, ">>": int.__rshift__}
-_OPERATIONS = r"((?: (?:[&|^]|<<|>>) \w+)*)"
-MARK_EXPRESSION = rf"\(*(meta|ct) mark{_OPERATIONS}"
+_OPERATORS = {"&": int.__and__, "|": int.__or__, "^": int.__xor__, "<<": int.__lshift__, ">>": int.__rshift__,
+              "and": int.__and__, "or": int.__or__, "xor": int.__xor__}
+_OPERATIONS = r"((?: (?:[&|^]|<<|>>|and|x?or) \w+)*)"
+#: For a rule of iptables, nft prints words as operators, and omits ``meta``.
+MARK_EXPRESSION = rf"\(*(?:(meta|ct) )?mark{_OPERATIONS}"
 _FLAG_LIST = r"(?:\([a-z| ]+\)|\w+(?: \| \w+)*)"
 
 
@@ -129,11 +131,11 @@ def requirements(key: Key, family: str) -> Iterator[Split]:
 def mark_value(kind: str, operations: str) -> Callable[[Branch], int]:
     """Return what computes a match of ``MARK_EXPRESSION``."""
     words = operations.split()
-    steps = [(_OPERATORS[name], int(value, 0) & (31 if len(name) == 2 else ALL_BITS))
+    steps = [(_OPERATORS[name], int(value, 0) & (31 if name in ("<<", ">>") else ALL_BITS))
              for name, value in zip(words[::2], words[1::2])]
 
     def value(branch: Branch) -> int:
-        mark = branch.mark if kind == "meta" else branch.connection_mark
+        mark = branch.connection_mark if kind == "ct" else branch.mark
         for operator, operand in steps:
             mark = operator(mark, operand) & ALL_BITS
         return mark
