@@ -18,7 +18,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause impo
     Cause,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import NODE_ITSELF, OTHER_NODES, OUTSIDE
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED, NO_ROUTE, UNTRACKED, drop_of
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import (
+    BLOCKED,
+    LINK_DOWN,
+    NO_ROUTE,
+    UNTRACKED,
+    drop_of,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import (
     CLUSTER_IP,
     EXTERNAL_KINDS,
@@ -112,7 +118,7 @@ def _failure(exchange: Exchange, view: NodeView | None, may_be_intended: bool,
         return cause._replace(code=UNCERTAIN, outcome=UNKNOWN)
     if cause.code == BLOCKED and is_policy_engine(step):
         cause = calico_drop(cause, view, exchange, is_essential) or denied(cause, view, exchange)
-    if may_be_intended and cause.code in (BLOCKED, NO_ROUTE):
+    if may_be_intended and cause.code in (BLOCKED, NO_ROUTE, LINK_DOWN):
         return cause._replace(code=RESTRICTED)
     return cause
 
