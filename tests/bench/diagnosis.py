@@ -40,7 +40,8 @@ def add_pod_network(one, pods, remote_networks):
     one.exec("sysctl", "-w", "net.ipv4.ip_forward=1")
     one.exec("ip", "-batch", "-", text="".join([
         "route add default via 192.0.2.1\n", *(f"route add {network} via 192.0.2.12\n" for network in remote_networks),
-        *(f"link add pod{at} up type veth\nroute add {pod} dev pod{at}\n" for at, pod in enumerate(pods))]))
+        *(f"link add pod{at} up type veth peer name far{at}\nlink set far{at} up\nroute add {pod} dev pod{at}\n"
+          for at, pod in enumerate(pods))]))
     one.exec("nft", "-f", "-", text=_FIREWALL)
     # Like Calico, dispatch by a prefix of the interface name first.
     groups = sorted({str(at)[0] for at in range(len(pods))})

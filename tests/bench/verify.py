@@ -3,8 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Measure the playbook verify beside one ping task: ``python tests/bench/verify.py [HOSTS ...]`` (as root).
 
-The cluster has Calico, 100 services and a Node for each host. All hosts share one network namespace, so this machine
-does the work of the controller and of all nodes. Ansible runs as it does for users, with pipelining and 5 forks.
+The cluster has Calico, 100 services, and a Node with a block for each host. All hosts share one network namespace, so
+this machine does the work of the controller and of all nodes. That namespace has a VXLAN tunnel with a route, a
+neighbour and an FDB entry for each host. Ansible runs as it does for users, with pipelining and 5 forks.
 """
 
 from __future__ import annotations
@@ -22,6 +23,7 @@ sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 import resource
 
 from bench.diagnosis import add_pod_network
+from support.builders import kubernetes_node
 from support.fleet import Fleet, cluster
 from support.node import node
 
@@ -36,9 +38,9 @@ def main(*sizes):
     for size in sizes or (100, 1000):
         hosts = [f"node{number}" for number in range(1, size + 1)]
         objects = cluster([f"10.244.1.{number}" for number in range(5, 10)], services=100, nodes=())
-        objects["items"] += [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": name}} for name in hosts]
         with node() as one, tempfile.TemporaryDirectory() as folder:
             add_pod_network(one, ["10.244.1.5", "10.244.1.6"], ["10.244.0.0/16"])
+            objects["items"] += _add_peers(one, hosts)
             fleet = Fleet(Path(folder), dict.fromkeys(hosts, one), node_name="{{ inventory_hostname }}",
                           nodenet_cluster_file="cluster.json", node_calico_nat=True)
             fleet.role("node", "--limit=node1", tasks_from="modules", node_remember=False,
@@ -52,6 +54,34 @@ def main(*sizes):
             report = fleet.read(".nodenet/verify.json")
             assert report["counts"]["ok"] == size
             assert "not-diagnosed" not in {found["code"] for found in report["findings"]}
+            assert all(report["summaries"][name]["tunnel ends"]["ipv4"][1] for name in hosts), "no tunnel was compared"
+
+
+def _add_peers(one, hosts):
+    """Add a tunnel to the pods of all hosts, and return the objects that describe it.
+
+    The hosts share the tunnel's device, so all have its MAC address, and the public address of one NAT gateway.
+    """
+    mac, public = "66:00:00:00:00:01", "198.51.100.1"
+    blocks = [f"10.248.{at // 4}.{at % 4 * 64}" for at in range(len(hosts))]
+    one.exec("ip", "-batch", "-", text="".join([
+        f"link add vxlan.calico address {mac} up type vxlan id 4096 dstport 4789 dev eth0 nolearning\n",
+        "link set pod0 mtu 1450\nlink set pod1 mtu 1450\n",
+        *(f"neigh add {block} lladdr {mac} dev vxlan.calico\nroute add {block}/26 via {block} dev vxlan.calico onlink\n"
+          for block in blocks)]))
+    # Only the first entry is used, but a node of a real cluster has as many to read.
+    one.exec("bridge", "-batch", "-", text="".join(
+        f"fdb add 66:00:00:00:{at // 256:02x}:{at % 256:02x} dev vxlan.calico dst {public}\n"
+        for at in range(1, len(hosts) + 1)))
+    calico = {"apiVersion": "crd.projectcalico.org/v1"}
+    items = [{**calico, "kind": "IPPool", "metadata": {"name": "blocks"},
+              "spec": {"cidr": "10.248.0.0/16", "natOutgoing": True, "vxlanMode": "Always"}}]
+    for name, block in zip(hosts, blocks):
+        item = kubernetes_node(name, addresses=[{"type": "ExternalIP", "address": public}], ready="True")
+        item["metadata"]["annotations"] = {"projectcalico.org/IPv4Address": f"{public}/32"}
+        items += [item, {**calico, "kind": "BlockAffinity", "metadata": {"name": name},
+                         "spec": {"node": name, "cidr": f"{block}/26", "state": "confirmed"}}]
+    return items
 
 
 def _measure(folder, playbook):

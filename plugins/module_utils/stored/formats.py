@@ -26,7 +26,8 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict], key="nodenet_f
 
 # Only on the controller.
 PLAN = Format("plan", [version_1.plan], key="plan_format")
-AUDIT_REPORT = Format("audit report", key="verify_format")
+#: Version 2 adds the summaries of the nodes.
+AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}], key="verify_format")
 LAST_SERVICES = Format("services of the last snapshot")
 LAST_RUN = Format("last run")
 #: Version 2 adds parts, and fields at the end of links and routes. Where they are missing, they read as unknown.

@@ -11,10 +11,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, merge_subjects
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import reason_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across import egress
+from ansible_collections.metal.nodenet.plugins.plugin_utils.across import egress, mtu, tunnel_ends
 from ansible_collections.metal.nodenet.plugins.plugin_utils.across.check import AcrossCheck, Summaries
 
 CHECKS: tuple[AcrossCheck, ...] = (
+    tunnel_ends.CHECK,
+    mtu.CHECK,
     egress.CHECK,
 )
 

@@ -48,6 +48,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
     network_ranges,
     protocol_number,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.between import Side, causes_between, side_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.direct import misdirected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.gateways import foreign_gateway
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import with_port
@@ -70,6 +71,8 @@ class Request(NamedTuple):
     port: int
     #: None on the first node.
     sender: Sender | None = None
+    #: What the node before is compared with this one by.
+    side: Side | None = None
 
     @property
     def key(self) -> Hashable:
@@ -113,7 +116,8 @@ def ways_through(question: Question, view: NodeView, request: Request) -> Iterat
                 _target(hop) in working or _target(hop) not in question.endpoints):
             verdict = conditional(verdict, branch, view)
         # A check knows the reason behind what the judge sees, such as the option that closes a node port.
-        causes = [*hop_causes(hop), *filter(None, [verdict or _unknown_end(hop) or unread])]
+        causes = [*hop_causes(hop), *causes_between(request.side, hop),
+                  *filter(None, [verdict or _unknown_end(hop) or unread])]
         stopping = [cause for cause in causes if cause.outcome != WORKS]
         leaving = _leaving(hop)
         yield Way(_visit(hop, has_open_fields), min(stopping, key=lambda cause: cause.outcome != FAILS, default=None),
@@ -196,7 +200,7 @@ def _target(hop: Hop) -> str:
 def _leaving(hop: Hop) -> Request:
     packets = hop.exchange.request.branch.packets
     return Request(_address(hop.view, packets.source), _address(hop.view, packets.destination),
-                   packets.destination_port[0], hop.as_sender)
+                   packets.destination_port[0], hop.as_sender, side_of(hop, of_reply=False))
 
 
 def _visit(hop: Hop, has_open_fields: bool) -> Visit:

@@ -90,7 +90,6 @@ def _read(part: Any, index: int) -> _Report:
             finding = Finding.from_json(entry)
             for host in entry["nodes"]:
                 findings[host].append(finding)
-        data.setdefault("summaries", {})
         summaries = {host: dict(data["summaries"][host]) for host in findings if host in data["summaries"]}
         ignored = {}
         for host, across in findings_across(summaries).items():

@@ -12,6 +12,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.address_conflicts import ADDRESS_CONFLICT
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import own_networks
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import LINK_DOWN
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import (
+    NO_PEER_ROUTE,
+    TUNNEL_MISSING,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, WARNING, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
@@ -110,4 +115,5 @@ def _leads_to_other_neighbour(view: NodeView, route: Route, node_addresses: Sequ
         for _name, network in own_networks(view))
 
 
-CHECK = Check("routes to pods", [NETWORK], of_family=_of_family, of_hop=_of_hop)
+CHECK = Check("routes to pods", [NETWORK], of_family=_of_family, of_hop=_of_hop,
+              replaced_by=[NO_PEER_ROUTE, TUNNEL_MISSING, LINK_DOWN])

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import socket
+from functools import lru_cache
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
@@ -21,6 +22,8 @@ _PROTOCOLS = {"icmp": 1, "igmp": 2, "tcp": 6, "udp": 17, "dccp": 33, "ipv6": 41,
               "ospf": 89, "ipip": 4, "ipencap": 4, "vrrp": 112, "sctp": 132, "udplite": 136}
 
 
+# Several checks convert the networks of all nodes.
+@lru_cache(maxsize=1 << 14)
 def network_ranges(text: str) -> Ranges:
     """Return the addresses of a network or a single address. Raises ``ValueError``."""
     if "/" not in text:

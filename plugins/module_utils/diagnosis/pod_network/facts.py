@@ -1,0 +1,120 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The codes of the pod network, and what a node tells about its part of it. No value grows with the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, WARNING, Code
+
+NO_PEER_ROUTE = Code(
+    "no-peer-route", BROKEN, "the node has no route to the pods of another node, and the CNI does not leave them to "
+    "the gateway", "Restart the CNI's pod on this node, and read its log")
+TUNNEL_MISSING = Code("tunnel-missing", BROKEN, "the device that carries the packets of pods to other nodes is missing",
+                      "Restart the CNI's pod on this node. If the device stays missing, check its kernel module")
+TUNNEL_ENTRY = Code(
+    "tunnel-entry", BROKEN, "the neighbour or the FDB entry for another node's end of the tunnel is missing or wrong",
+    "Restart the CNI's pod on this node, so that it writes its entries again")
+TUNNEL_MISMATCH = Code(
+    "tunnel-mismatch", BROKEN, "the VNI, port or MAC address of the tunnel is not the one that other nodes send to",
+    "Give the CNI the same settings on all nodes. Then delete the device, and restart the CNI's pod on this node")
+WRONG_NODE_ADDRESS = Code(
+    "wrong-node-address", BROKEN, "the CNI uses an address for a node at which other nodes cannot reach it",
+    "Tell the CNI which interface to use (Calico: IP_AUTODETECTION_METHOD, flannel: --iface), and restart its pod")
+POD_NETWORK_RISK = Code(
+    "pod-network-risk", WARNING, "a link, tunnel or address of the pod network looks wrong, but that proves no outage",
+    "Check the CNI on this node. nodenet_connect tries real connections")
+
+#: The topics of a summary. Each has the type with the same name; ``FAULTS`` have a list of ``Fault``.
+TUNNEL_ENDS, SIZES = "tunnel ends", "sizes"
+PEER_FAULTS, LINK_FAULTS, FIREWALL_FAULTS = FAULTS = ("peer faults", "link faults", "firewall faults")
+#: The most entries that a list in a summary has.
+MOST = 16
+
+
+class Fault(NamedTuple):
+    """Why the pods of this node cannot talk to those of another."""
+
+    #: Empty for all other nodes.
+    peer: str
+    code: str
+    text: str
+    #: Empty if the node has reported the fault. Otherwise, it counts only if the peer has pods in this network.
+    network: str = ""
+
+
+class Tunnel(NamedTuple):
+    """A device that receives the packets of a tunnel."""
+
+    name: str
+    kind: str
+    vni: int = 0
+    port: int = 0
+    mac: str = ""
+    #: Whether the MAC address is the one in the Node. None if that has none.
+    is_published: bool | None = None
+    #: It may take packets with any VNI and MAC address.
+    takes_any: bool = False
+
+
+class Entry(NamedTuple):
+    """How a node addresses the packets that it sends to a peer through a tunnel."""
+
+    peer: str
+    #: With the name of this node's device, and with the values that the peer must have. An empty one is unknown.
+    tunnel: Tunnel
+    outer: str
+    #: Whether MAC address and outer address are those in the peer's Node. None if that has neither.
+    is_published: bool | None = None
+
+
+class TunnelEnds(NamedTuple):
+    """A node as the end of tunnels, and a sample of what it takes other nodes to be."""
+
+    #: Those that are up.
+    tunnels: Sequence[Tunnel]
+    #: Those that differ from the objects of the cluster, and those for the next few nodes in the order of names.
+    entries: Sequence[Entry]
+    #: Its own and those in its Node. Empty if there are too many.
+    addresses: Sequence[str]
+    #: The address that its CNI has published.
+    chosen_address: str
+    has_pods: bool
+    #: Its networks in which it has pods.
+    networks: Sequence[str]
+    #: The first service ports with endpoints among its pods, and their number.
+    services: Sequence[str]
+    service_count: int
+    #: Whether it has routes to the pods of single nodes. None if it knows of no such pods.
+    has_peer_routes: bool | None = None
+
+
+class Exit(NamedTuple):
+    """The links on which packets of pods leave for some other nodes."""
+
+    link: str
+    #: That of the link, or of the route if it is smaller.
+    mtu: int
+    #: The bytes that a tunnel adds, and the link that carries it. Without a tunnel, that is ``link`` again.
+    overhead: int
+    uplink: str
+    uplink_mtu: int
+    #: The network that the node shares with these nodes. Empty if a router is between them.
+    segment: str
+
+
+class Sizes(NamedTuple):
+    """The MTUs of a node."""
+
+    #: The largest one of a pod's link.
+    pod_mtu: int
+    exits: Sequence[Exit]
+    #: The bridge of the pods, if its MTU is smaller.
+    bridge: str = ""
+    bridge_mtu: int = 0
+    #: What stops the ICMP errors that tell pods to send smaller packets, and whether large ones are then surely lost.
+    icmp_stop: str = ""
+    is_certain: bool = False
