@@ -208,3 +208,14 @@ def test_an_open_result_gets_no_advice_to_accept(cluster, chain):
         answer, text = _ask(cluster, source, "10.244.1.10:8080", via=via)
         assert answer.word == "unknown", text
         assert not re.search("accept|allow", " ".join([text, *(finding.fix for finding in answer.findings)]).lower())
+
+
+@pytest.mark.slow
+def test_the_random_port_of_masquerading_decides_only_if_many_ports_are_closed(cluster):
+    cluster.run("node1", "iptables -t nat -A POSTROUTING -d 192.0.2.254 -j MASQUERADE --random-fully")
+    for rule, word in (("-t raw -I PREROUTING -p udp --dport 4789", "yes"),
+                       ("-t raw -I PREROUTING -p udp --dport 1024:30000", "unknown"),
+                       (f"-I FORWARD -s {CLIENT}", "no")):
+        cluster.run("node1", f"iptables {rule} -j DROP")
+        answer, text = _ask(cluster, POD, f"{CLIENT}:53/udp")
+        assert answer.word == word, text

@@ -112,9 +112,10 @@ class Follower:
     def give_up(self, node: str, cause: Cause) -> None:
         """End the paths that wait for a node whose state is not available."""
         for arrival in self._arrivals.pop(node):
-            for problem in filter(None, (arrival.bypass, arrival.doubt)):
+            unread = Problem(node, cause._replace(outcome=UNKNOWN))
+            for problem in filter(None, (arrival.bypass, arrival.doubt and unread)):
                 self._remark(*problem)
-            self._end((*arrival.visits, Visit(node)), Problem(node, cause._replace(outcome=UNKNOWN)))
+            self._end((*arrival.visits, Visit(node)), arrival.doubt or unread)
 
     def _assumed_gateways(self, view: NodeView, arrival: _Arrival) -> tuple[Problem | None, Problem | None]:
         """Return a problem for the request and one for the reply, if only a gateway connects two nodes."""
