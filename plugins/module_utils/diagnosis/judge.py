@@ -32,9 +32,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends 
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED, Intent, endpoint_of
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_drops import calico_drop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import (
-    NETWORK_POLICY as NETWORK_POLICY,
-)
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import denied, is_policy_engine
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import (
     REDIRECTED,

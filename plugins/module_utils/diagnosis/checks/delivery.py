@@ -30,7 +30,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients im
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED, Intent
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import NETWORK_POLICY, conditional, judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import conditional, judge
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_drops import (
+    OLD_CALICO_CHAINS,
+    POD_NOT_PROGRAMMED,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import NETWORK_POLICY
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import LOCAL_POD, Delivery, NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange, connect, sender
@@ -49,6 +54,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 
 #: How many deliveries are traced at most, in each address family.
 MOST_TRACED = 1000
+_DENIED = "policies that deny clients of services"
+_DENIED_OUTSIDE = ("policies that deny clients outside the cluster, whose addresses they see before the pod's own "
+                   "node masquerades them")
 
 
 class _Problem(NamedTuple):
@@ -58,6 +66,7 @@ class _Problem(NamedTuple):
     text: str
     #: For a problem that depends on something unknown: the text that it would have if it were certain.
     if_certain: str = ""
+    policies: tuple[str, ...] = ()
 
 
 #: For each problem, the kinds of clients and the service ports that have it.
@@ -106,7 +115,12 @@ def _findings(problems: _Problems) -> Iterator[Finding]:
         problems[certain[problem.text]][1].update(problems.pop(problem)[1])
     for problem in [one for one in problems if one.if_certain in certain]:
         del problems[problem]
-    for (code, text, _if_certain), (clients, services) in problems.items():
+    for (code, text, _if_certain, policies), (clients, services) in problems.items():
+        if code in (POD_NOT_PROGRAMMED, OLD_CALICO_CHAINS):
+            # Their own check can tell a fault from a pod that is just starting.
+            continue
+        if policies:
+            yield code.finding(_DENIED_OUTSIDE if OUTSIDE in clients else _DENIED, policies)
         who = f"from {' and '.join(sorted(clients))}, " if code == RESTRICTED else ""
         yield code.finding(who + text, sorted(services))
 
@@ -182,7 +196,7 @@ def _fails_anyway(condition: Assumption, branch: Branch, failing: Sequence[Branc
 def _merged(cause: Cause) -> _Problem:
     """Return a problem whose text is the same for all policies, because a cluster can have thousands."""
     text = "network policies deny some clients" if cause.code == NETWORK_POLICY else cause.evidence
-    return _Problem(cause.code, text)
+    return _Problem(cause.code, text, policies=cause.policies)
 
 
 def _equivalent(value: int, observer: Observer) -> Ranges:
