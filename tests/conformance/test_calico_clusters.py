@@ -1,0 +1,104 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""``explain`` and ``verify`` agree with what real connections did in the recorded states of a Calico cluster."""
+
+from __future__ import annotations
+
+import json
+import re
+from functools import cache
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import format_answer
+from support.calico_clusters import STATES, assemble, truth_of
+from support.explain import explain
+from support.playbooks import run_playbook
+
+#: What the words of ``verify``, or those of ``explain`` about a failed probe, must all contain.
+CAUSES = {
+    "n01-egress-without-dns": ["shop/default-deny-egress", "egress", "DNS"],
+    "o01-egress-without-dns": ["shop/default-deny-egress", "egress", "DNS"],
+    "o03-pod-cidr-but-masqueraded": ["shop/api-from-pods", "ingress", "shop/api-2", r"192\.0\.2\.50", "masquerad"],
+    "o05-global-default-deny": ["GlobalNetworkPolicy default-deny", "DNS"],
+    "o06-felix-frozen-new-pod": ["Felix", "shop/api-1"],
+    "o08-no-route-to-block": [r"route.*10\.244\.2\.0/26"],
+    "o09-no-fdb-entry": ["FDB", "vxlan.calico", "node2"],
+    "o11-wrong-node-address": [r"172\.17\.0\.1", "node2"],
+    "o12-vxlan-port-blocked": ["4789", "host_firewall"],
+    "o13-mtu-mismatch": ["MTU", "1400", "node2"],
+    "o15-pod-outside-pools": [r"10\.250\.0\.5", "pool", "masquerad"],
+    "o16-masq-member-deleted": ["cali40masq-ipam-pools", r"10\.244\.0\.0/16"],
+    "o18-other-backend-old-chains": ["backend", "legacy", "shop/api-1"],
+    "o21-floating-ip-rule-deleted": [r"203\.0\.113\.7", "floating"],
+    "o22-service-loop": ["serviceLoopPrevention"],
+}
+#: In these states, a NetworkPolicy stops the probes that fail. No other state may blame one.
+WITH_POLICY = ("healthy", "n01", "o01", "o03", "o05", "o17")
+
+
+def _explain_probes(state, folder):
+    """Return each probe with its answer, and the lines of that."""
+    items = assemble(state, folder)
+    state_of = cache(lambda node: find_node(str(folder), node).state())
+    results = []
+    for probe in truth_of(state)["probes"]:
+        source = probe["source"] if probe["from"] in ("client", "internet") else probe["from"]
+        # The router of that state sends the whole range of the cluster IPs to node1.
+        via = "node1" if state == "o22-service-loop" else ""
+        answer = explain(items, state_of, source, f"{probe['address']}:{probe['port']}/{probe['protocol']}", via=via)
+        results.append((probe, answer, "\n".join(format_answer(answer, 10_000))))
+    return results
+
+
+def _contradiction(state, probe, answer):
+    """Return what is wrong with an answer; an empty text if nothing is."""
+    codes = {finding.code for finding in answer.findings}
+    if state == "o13-mtu-mismatch" and "node2" in {visit.node for path in answer.paths for visit in path.visits}:
+        # The question has no size, so the probes with small and with large replies get the same answer.
+        is_named = any("MTU" in finding.evidence for finding in answer.findings)
+        return "" if answer.word == "partly" and is_named else "large packets are lost because of the MTU"
+    if answer.word != ("yes" if probe["answered"] else "no"):
+        return f"{probe['answered']} of {probe['sent']} connections were answered"
+    if "network-policy" in codes and not state.startswith(WITH_POLICY):
+        return "no policy denies this"
+    seen = {next((visit.new_source for visit in reversed(path.visits) if visit.new_source), probe.get("source"))
+            for path in answer.paths}
+    return f"the server saw {probe['server_saw']}" if probe["answered"] and seen != set(probe["server_saw"]) else ""
+
+
+def _verify(folder):
+    """Return the run of ``verify`` on the files in ``saves``, and all findings."""
+    (folder / "inventory.yml").write_text("all: {}\n")
+    (folder / "saved.nodenet.yml").write_text("plugin: metal.nodenet.cluster\ncluster: saves/cluster.json\n")
+    run = run_playbook(folder, "metal.nodenet.verify", "-i", "saved.nodenet.yml", nodenet_saves="saves")
+    return run, json.loads((folder / ".nodenet/verify.json").read_text())["findings"]
+
+
+@pytest.mark.sampled(every=8)
+@pytest.mark.parametrize("state", STATES)
+def test_explain_agrees_with_each_probe(state, tmp_path):
+    wrong = [f"{problem}:\n{text}" for probe, answer, text in _explain_probes(state, tmp_path)
+             if (problem := _contradiction(state, probe, answer))]
+    assert not wrong, "\n\n".join(wrong)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("state", [state for state in STATES if truth_of(state)["cause"].startswith("No outage")])
+def test_a_state_without_an_outage_raises_no_alarm(state, tmp_path):
+    for probe, answer, text in _explain_probes(state, tmp_path / "saves"):
+        assert not probe["answered"] or {finding.severity for finding in answer.findings} <= {"note"}, text
+    run, findings = _verify(tmp_path)
+    assert "3 nodes: 3 ok" in run.ok().text and "[WARNING]" not in run.text
+    assert [finding for finding in findings if finding["severity"] != "note"] == []
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("state", [state for state in STATES if not truth_of(state)["cause"].startswith("No outage")])
+def test_the_cause_is_named(state, tmp_path):
+    lines = [f"{label} {text}" for probe, answer, _text in _explain_probes(state, tmp_path / "saves")
+             if not probe["answered"] for label, text in answer.details if label in ("Cause", "Warning", "Fix")]
+    run, _findings = _verify(tmp_path)
+    texts = ["\n".join(lines), " ".join(run.stdout.rpartition("PLAY RECAP")[2].split())]
+    assert any(all(re.search(pattern, text) for pattern in CAUSES[state]) for text in texts), "\n\n".join(texts)
