@@ -128,7 +128,6 @@ class ActionModule(ActionBase):
     def _store_workloads(self, options: dict[str, Any], items: list[Any], selected: list[Any],
                          notes: list[str]) -> str:
         """Keep the selected Services, and all Pods, Namespaces and policies, for this run."""
-        nodes = [item["metadata"]["name"] for item in items if item["kind"] == "Node"]
         objects = [*(item for item in items if item["kind"] != "Service"),
                    *(item for item in selected if item["kind"] == "Service")]
         if options.get("api") is not None:
@@ -138,7 +137,7 @@ class ActionModule(ActionBase):
             objects = [*(item for item in objects if item["kind"] != "Pod"),
                        *read_workloads(options["api"], resources, notes)]
         with file_errors("workloads"):
-            return store_workloads(C.DEFAULT_LOCAL_TMP, objects, nodes, notes)
+            return store_workloads(C.DEFAULT_LOCAL_TMP, objects, notes)
 
     @property
     def _has_kinds(self) -> bool:

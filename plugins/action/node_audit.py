@@ -17,6 +17,7 @@ from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.audit import ModuleAudit
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import read_file
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Workloads
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
     AuditRequest,
@@ -26,6 +27,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
     pack,
     unpack,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE, SUMMARY
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     FAILED,
     worst_verdict,
@@ -118,11 +121,13 @@ class ActionModule(ActionBase):
                 sources[name] = self._add_module(request, name, values)
             except ValueError as error:
                 results[name] = ModuleAudit(name, RunResult(error=str(error))).to_json()
-        if request.modules and arguments["snapshot"].get("workloads"):
-            node = next(iter(request.modules.values()))["node_name"] or host.lower()
-            request = request._replace(workloads=workloads_of_node(arguments["snapshot"]["workloads"], node))
+        folder = arguments["snapshot"].get("workloads")
+        if request.modules and folder:
+            request = request._replace(workloads=workloads_of_node(folder, *self._node_names(request, host)))
         if request.modules:
             results.update(_audit_saved(request) if arguments["saves"] else self._audit_node(request, arguments, host))
+        if folder and KUBE_PROXY in results:
+            _note_other_node(results[KUBE_PROXY], request, folder)
         for name, source in sources.items():
             if source and results[name].get("traffic"):
                 name_endpoints(results[name]["traffic"], source.pod_names)
@@ -135,6 +140,12 @@ class ActionModule(ActionBase):
         findings = {json.dumps(finding): finding for result in results.values() for finding in result["findings"]}
         return {"changed": False, "verdict": worst_verdict({finding["severity"] for finding in findings.values()}),
                 "findings": list(findings.values()), "modules": json.loads(json.dumps(results))}
+
+    def _node_names(self, request: AuditRequest, host: str) -> list[str]:
+        """Return what the cluster may call this host. Without the option, only the node knows its name."""
+        given = next(iter(request.modules.values()))["node_name"]
+        return [given] if given else [host.lower(), str(self._variables.get("ansible_host") or host),
+                                      host.lower().partition(".")[0]]
 
     def _audit_node(self, request: AuditRequest, arguments: dict[str, Any], host: str) -> dict[str, Any]:
         log, tolerance = arguments["snapshot"].get("changes"), arguments["tolerance"]
@@ -193,6 +204,15 @@ class ActionModule(ActionBase):
             raise ValueError(error_of(result))
         response: AuditResponse = unpack(result["response"])
         return response
+
+
+def _note_other_node(result: dict[str, Any], request: AuditRequest, folder: str) -> None:
+    """Add a note if the node has turned out to be another one than that whose pods it got."""
+    node = result.get(SUMMARY, {}).get(NODE)
+    if node and node != Workloads(*request.workloads or ()).node and workloads_of_node(folder, node):
+        result["findings"].append(NOT_DIAGNOSED.finding(
+            "pods and policies are not checked, because the Node has another name than the host. Set node_name"
+        ).to_json())
 
 
 def _keep(host: str, request: AuditRequest, snapshot: str) -> None:

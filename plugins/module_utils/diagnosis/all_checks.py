@@ -17,7 +17,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks imp
     felix_chains,
     felix_state,
     forwarding,
+    health_checks,
     host_ports,
+    listeners,
     old_ipvs,
     old_tables,
     peers,
@@ -58,4 +60,6 @@ CHECKS = (
     host_ports.CHECK,
     host_ports.FLOWS_CHECK,
     udp_flows.CHECK,
+    listeners.CHECK,
+    health_checks.CHECK,
 )

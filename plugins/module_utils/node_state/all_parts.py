@@ -11,6 +11,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part impo
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts import (
     addresses,
     flows,
+    health_checks,
     host,
     ipvs,
     listeners,
@@ -39,4 +40,5 @@ PARTS: tuple[Part[Any], ...] = (
     *flows.UDP_FLOWS.values(),
     listeners.NODE_LISTENERS,
     listeners.POD_SOCKETS,
+    health_checks.HEALTH_ANSWERS,
 )

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE_REQUEST, AuditRequest
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import missing_parts
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import node_findings, read_view
@@ -47,6 +48,12 @@ def proxy_params(options: Mapping[str, Any]) -> ProxyParams:
     if checked.error_messages:
         raise ValueError("; ".join(checked.error_messages))
     return ProxyParams.from_params(checked.validated_parameters, check_mode=True)
+
+
+def state_request(question: Question) -> AuditRequest:
+    """Return the request that reads a node for a question."""
+    port = question.frontend.service.health_check_node_port if question.frontend.service else 0
+    return STATE_REQUEST._replace(health_ports=[port] if port and not question.source.node else ())
 
 
 def open_node(question: Question, node: str, state: NodeState, given: ProxyParams) -> OpenedNode:

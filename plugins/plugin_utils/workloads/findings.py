@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import NAMESPACE, NETWORK_POLICY, POD
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import POD
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code, Finding, cause_key
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads
@@ -35,8 +35,8 @@ class ClusterReport(NamedTuple):
     """What the report of an audit needs to know about the workloads."""
 
     findings: Sequence[ClusterFinding] = ()
-    #: The kinds that the source lacks, unless a finding tells why.
-    missing: Sequence[str] = ()
+    #: The source has no Pods, and no finding tells why.
+    lacks_pods: bool = False
 
     def by_host(self, hosts: Mapping[str, str]) -> dict[str, list[Finding]]:
         """Return the findings for the audited hosts. ``hosts``: each by the name of its Node."""
@@ -53,8 +53,7 @@ def cluster_report(workloads: ClusterWorkloads, items: Iterable[Any]) -> Cluster
     knows_pods = POD in workloads.all.kinds
     findings = list(_grouped(_of_services(workloads, items))) if knows_pods else []
     findings += [ClusterFinding(NOT_DIAGNOSED.finding(note)) for note in workloads.notes]
-    return ClusterReport(findings, [] if workloads.notes else [
-        kind for kind in (POD, NAMESPACE, NETWORK_POLICY) if kind not in workloads.all.kinds])
+    return ClusterReport(findings, not knows_pods and not workloads.notes)
 
 
 def _of_services(workloads: ClusterWorkloads, items: Iterable[Any]) -> Iterator[ClusterFinding]:

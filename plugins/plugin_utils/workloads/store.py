@@ -9,7 +9,8 @@ import hashlib
 import pickle
 import tempfile
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
+from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
@@ -22,7 +23,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects im
 _OBJECTS, _REPORT = "objects", "report"
 
 
-def store_workloads(parent: str, items: Sequence[Any], nodes: Iterable[str], notes: Sequence[str] = ()) -> str:
+def store_workloads(parent: str, items: Sequence[Any], notes: Sequence[str] = ()) -> str:
     """Write a new directory in Ansible's private one for this run, and return its path. Raises ``OSError``."""
     folder = tempfile.mkdtemp(prefix="nodenet-workloads-", dir=parent)
     kept = [reduce_workload(item) if kind_of(item) else item for item in items
@@ -30,8 +31,15 @@ def store_workloads(parent: str, items: Sequence[Any], nodes: Iterable[str], not
     Path(folder, _OBJECTS).write_bytes(pickle.dumps((kept, list(notes))))
     workloads = ClusterWorkloads(kept, notes)
     Path(folder, _REPORT).write_bytes(pickle.dumps(cluster_report(workloads, items)))
-    for node in {*nodes, *workloads.pods_by_node} if workloads.all.kinds else ():
+    nodes = [item for item in items if item["kind"] == "Node"]
+    for node in {*(item["metadata"]["name"] for item in nodes), *workloads.pods_by_node} if workloads.all.kinds else ():
         _file_of(folder, node).write_bytes(pickle.dumps(workloads.of_node(node)))
+    for item in nodes if workloads.all.kinds else ():
+        # An inventory can know a node by its address or its name in DNS.
+        with suppress(LookupError, TypeError, AttributeError):
+            for entry in item["status"]["addresses"]:
+                with suppress(FileExistsError):
+                    _file_of(folder, entry["address"]).symlink_to(_file_of(folder, item["metadata"]["name"]))
     return folder
 
 
@@ -47,13 +55,13 @@ def stored_report(folder: str) -> ClusterReport:
     return report
 
 
-def workloads_of_node(folder: str, node: str) -> Workloads | None:
-    """Return the part of one node; None if the cluster has no such node, or no kind was read."""
-    try:
-        workloads: Workloads = pickle.loads(_file_of(folder, node).read_bytes())
-    except FileNotFoundError:
-        return None
-    return workloads._replace(age=time.time() - workloads.read_at if workloads.read_at else 0)
+def workloads_of_node(folder: str, *names: str) -> Workloads | None:
+    """Return the part of the first node with one of these names or addresses; None without one, or without any kind."""
+    for name in names:
+        with suppress(FileNotFoundError):
+            workloads: Workloads = pickle.loads(_file_of(folder, name).read_bytes())
+            return workloads._replace(age=time.time() - workloads.read_at if workloads.read_at else 0)
+    return None
 
 
 def _file_of(folder: str, node: str) -> Path:

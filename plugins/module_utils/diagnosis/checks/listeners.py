@@ -60,6 +60,12 @@ class _Target(NamedTuple):
         return any(listener.accepts(self.address) for listener in self.on_port)
 
     @property
+    def has_program(self) -> bool:
+        """Whether the node shows, even without the Pod, that an ordinary program should serve it."""
+        return bool(self.sockets.uid) or any(
+            listener.protocol == self.protocol for listener in self.sockets.listeners or ())
+
+    @property
     def is_known(self) -> bool:
         """Whether connections must fail without a listener."""
         return self.sockets.listeners is not None and not self.sockets.may_redirect and self.protocol != "sctp"
@@ -113,7 +119,7 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
         doubt = "" if cause.code == LOOPBACK_ONLY else _doubt(target, pods, (
             not port.is_essential and not target.on_port and (*port.key[:2], target.address) in served))
         finding = cause.finding([port.name])
-        if pods or target.sockets.uid or cause.code == LOOPBACK_ONLY:
+        if pods or target.has_program:
             yield finding._replace(severity=NOTE, evidence=f"{finding.evidence}. {doubt}") if doubt else finding
 
 
@@ -148,6 +154,8 @@ def _doubt(target: _Target, pods: Sequence[Pod], serves_other_port: bool) -> str
     if any(pod.runtime_class for pod in pods) and not target.sockets.listeners:
         return "Its runtime may have its own sockets"
     age = target.sockets.age
+    if not pods and age is None:
+        return "It may still be starting"
     if all(pod.is_settled for pod in pods) and (age is None or age >= SETTLING_SECONDS):
         return ""
     declared = [target._replace(protocol=port.protocol, port=port.port) for pod in pods for port in pod.ports]
@@ -180,7 +188,9 @@ def _is_certain(hop: Hop, target: _Target) -> bool:
     pod, sockets = hop.destination_pod, target.sockets
     if pod and sockets.uid and pod.uid not in ("", sockets.uid):
         return False
-    return target.is_known and not (pod and pod.runtime_class and not sockets.listeners)
+    if pod and pod.phase:
+        return target.is_known and bool(sockets.listeners or not pod.runtime_class)
+    return target.is_known and target.has_program
 
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:

@@ -9,7 +9,6 @@ import json
 import socket
 import time
 from collections.abc import Iterable, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
@@ -48,6 +47,9 @@ def ask_health_checks(node: NodeState, ports: Iterable[int]) -> None:
     """Add the answers to the state of a live node, unless it has them. A port for which no time is left has none."""
     if not node.is_live or node.has(HEALTH_ANSWERS) or not node.has(NODE_LISTENERS):
         return
+    # Modules that write do not need this import.
+    from concurrent.futures import ThreadPoolExecutor
+
     addresses = dict.fromkeys(sorted(ports), "")
     # IPv4 comes last, and replaces IPv6.
     for listener in sorted(node.read(NODE_LISTENERS), key=lambda listener: ":" not in listener.address):
