@@ -7,7 +7,7 @@
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.verify
 #
-# An audit needs no variables if the inventory uses the plugin metal.nodenet.cluster. These ten cover most other cases:
+# An audit needs no variables if the inventory uses the plugin metal.nodenet.cluster. These cover most other cases:
 #
 #   nodenet_cluster_api    read the cluster from this API server. A dictionary with options such as kubeconfig and
 #                          context
@@ -20,6 +20,8 @@
 #   nodenet_recheck_delay  seconds that a node may need to apply a change of the cluster (default 10). Rules of a
 #                          service are right if they match a state that it had in this time. With 0, or with a file as
 #                          the source, nodes are compared with one state of the cluster
+#   nodenet_connect        whether pods also open real connections to a few other nodes, ask the cluster's DNS, and
+#                          try full-sized packets (default false). See docs/audit.md
 #   node_calico_nat        whether to compare Calico's rules. By default, they are compared if the cluster has Calico
 #   nodenet_saves          an archive of collect.yml, a support bundle, or a directory with files such as
 #                          node-1.iptables-save. The nodes are not accessed then. See docs/files.md
@@ -56,6 +58,18 @@
       rescue:
         - name: Save the error
           ansible.builtin.import_tasks: tasks/save_error.yml
+
+    - name: Choose real connections
+      nodenet_plan_connections:
+      run_once: true
+      when: nodenet_connect is defined
+      register: fleet_round
+
+    # With run_once, Ansible skips the task once, and not for each host.
+    - name: Try the connections
+      ansible.builtin.include_tasks: tasks/connect.yml
+      run_once: "{{ not fleet_round.has_requests | default(false) }}"
+      when: fleet_round.has_requests | default(false)
 
     - name: Report
       ansible.builtin.import_tasks: tasks/report.yml

@@ -29,7 +29,10 @@ class ActionModule(ActionBase):
         problem = ignored_pattern(variables, self._task)
         if problem:
             Display().warning(problem)
-        report = run_action(self, "plan_report", self._task.args, variables.raw)
+        arguments = dict(self._task.args)
+        if survey := (variables.get("fleet_round") or {}).get("survey"):
+            arguments["snapshot"] = {**arguments["snapshot"], "survey": survey}
+        report = run_action(self, "plan_report", arguments, variables.raw)
         if "plan_json" in report:
             show(printable(f"Review {report['html']}, then pass {report['plan_json']} to apply.yml as nodenet_plan"))
         if variables.is_on("fleet_publishes"):

@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause impo
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import ProbeRequest, ProbeResponse
 from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot, explain_step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import has_members
@@ -32,8 +33,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import Names, parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.nodes import proxy_params
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.page import render_answer
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probes import Probes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.progress import Progress
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question, look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_node_name
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options
@@ -88,9 +90,8 @@ class ActionModule(ActionBase):
             raise ValueError("connect: a real connection needs the node, which is not accessed with saved files")
         items, notes = self._objects(names, options["cluster"])
         question = look_up(names, items, options["frontend"], options["via"], notes)
-        reason = "the source's node was not read" if question.source.node else "the source is outside the cluster"
-        return Progress(Follower(question), saves, connect, options["max_nodes"], options["dest"],
-                        probe={"outcome": "", "detail": reason} if connect else {})
+        return Progress(Follower(question), saves, Probes.of(question) if connect else None, options["max_nodes"],
+                        options["dest"])
 
     def _objects(self, names: Names, cluster: dict[str, Any]) -> tuple[list[Any], list[str]]:
         """Return the objects of the cluster, and notes about them."""
@@ -115,15 +116,13 @@ class ActionModule(ActionBase):
                                              f"the node could not be read: {reason}", fix=NODE_UNREACHABLE.fix)
             return {"skipped": True, "msg": reason}
         progress.responses[node] = result["response"]
-        if progress.connect and node == progress.follower.question.source.node:
-            progress.probe = self._probe(progress.follower.question)
+        if progress.probes:
+            progress.probes.on_node(progress.follower.question, node, self._send)
         return {}
 
-    def _probe(self, question: Question) -> dict[str, str]:
-        frontend = question.frontend
-        result = self._run_on_node("connection_probe", source=question.address, destination=frontend.address,
-                                   port=frontend.port, protocol=frontend.protocol)
-        return {"outcome": result.get("outcome", ""), "detail": error_of(result) or result["detail"]}
+    def _send(self, request: ProbeRequest) -> ProbeResponse | str:
+        result = self._run_on_node("connection_probe", request=json.dumps(request))
+        return error_of(result) or ProbeResponse.from_json(json.loads(result["response"]))
 
     def _run_on_node(self, module: str, **arguments: Any) -> dict[str, Any]:
         try:
@@ -162,7 +161,7 @@ class ActionModule(ActionBase):
 
 def _answer(progress: Progress) -> dict[str, Any]:
     """Print the answer, write its page, and return it."""
-    answer = answer_of(progress.follower, progress.probe)
+    answer = answer_of(progress.follower, progress.probes)
     lines = format_answer(answer, Display().columns)
     if progress.dest:
         os.makedirs(progress.dest, mode=0o700, exist_ok=True)

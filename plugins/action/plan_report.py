@@ -27,6 +27,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import doc
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.objects import fixed_part
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_files
+from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.findings import with_measurements
+from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.store import SurveyFiles
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import (
     audit_fails_on,
@@ -118,6 +120,8 @@ class ActionModule(ActionBase):
                 return _report_readiness(read_readiness(results, hosts, errors), _about(snapshot), dest)
             if arguments["audit"]:
                 audit = read_audit(results, hosts, errors, datetime.now(timezone.utc))
+                if snapshot.get("survey"):
+                    audit = with_measurements(audit, SurveyFiles(snapshot["survey"]).summaries())
                 return _report_audit(audit, arguments, _about(snapshot), dest, results)
             fleet = read_fleet(results, hosts, errors)
             if snapshot.get("calico"):

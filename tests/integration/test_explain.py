@@ -24,9 +24,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question imp
 from lab import objects
 from lab.network import NUMBERS, create_network
 from support.builders import service
-from support.explain import follow, read_state
+from support.explain import follow
 from support.node import Node
 from support.playbooks import run_playbook, write_inventory
+from support.probes import explain_with_packets
 from support.traffic import replying_server, run_server
 
 Hosts = dict[str, Node]
@@ -61,11 +62,7 @@ def _explain(hosts: Hosts, name: str, source: str = "shop/cart", frontend: str =
              page: Path | None = None) -> str:
     """Return the lines of the answer, with a real connection if the source is in the cluster."""
     question = look_up(parse_names(source, f"default/{name}"), ITEMS, frontend, via)
-    follower, to = follow(question, lambda node: read_state(hosts[node])), question.frontend
-    probe = hosts[question.source.node].run_module(connection_probe, {
-        "source": question.address, "destination": to.address, "port": to.port, "protocol": to.protocol,
-        "timeout": 1}) if question.source.node else {}
-    answer = answer_of(follower, probe)
+    answer = explain_with_packets(question, hosts, seconds=1)
     if page:
         page.write_text(render_answer(question, answer))
     return "\n".join(format_answer(answer, 1000))
@@ -83,7 +80,7 @@ def test_healthy_nodes(hosts: Hosts) -> None:
     _check(_explain(hosts, "web2", frontend="node_port", via="node3"), "pass node[1-3].", "That agrees")
     _check(_explain(hosts, "web2", CLIENT, via="node3"), "pass node[2-3].")
     assert replying_server(hosts["client"], "tcp", "192.0.2.13", 30082) == "server2"
-    _check(_explain(hosts, "web3"), "but the real connection failed", "connection refused", "the listener", "MTU")
+    _check(_explain(hosts, "web3"), "but the real connection failed", "connection refused", "the listener")
 
 
 def test_the_service_is_the_cause(hosts: Hosts) -> None:
@@ -163,7 +160,7 @@ def test_the_result_has_the_findings_with_their_nodes(hosts: Hosts, tmp_path: Pa
     for name in ("node1", "node2"):
         (tmp_path / f"{name}.iptables-save").write_text(hosts[name].save("ipv4"))
     question = look_up(parse_names("shop/cart", "default/ingress"), ITEMS)
-    progress, traced = Progress(Follower(question), str(tmp_path), False, 10, None), []
+    progress, traced = Progress(Follower(question), str(tmp_path), None, 10, None), []
     for _step in range(2):
         assert progress.advance(str, lambda node: traced.append(node) or proxy_params({})) == {}
     assert traced == ["node1", "node2"]

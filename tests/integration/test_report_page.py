@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_page
 from axe_playwright_python.sync_playwright import Axe
 from playwright.sync_api import Browser, Page, expect, sync_playwright
+from support.measured import measured_audit
 from support.reports import build_result, build_service, record
 
 pytestmark = pytest.mark.slow
@@ -191,3 +192,18 @@ def test_names_are_text(show: OpenPage, results: Path, content: Callable[[Path],
     for name in (SCRIPT, "{{ 7 * 7 }}", "web<U+202E>gnp.exe<U+2066>"):
         expect(page.locator("h3").get_by_text(name, exact=True)).to_be_visible()
     assert "\u202e" not in page.content()
+
+
+@pytest.mark.parametrize(("count", "scheme"), [(3, "light"), (1000, "dark")])
+def test_the_matrix_needs_no_colour_and_fits_any_cluster(show: OpenPage, count: int, scheme: str) -> None:
+    found = measured_audit(count, cut_off={HOSTILE[1]}, names=HOSTILE[1:2], detail=SCRIPT)
+    page = show(render_page(audit_page(found, [], {})), color_scheme=scheme, viewport={"width": 400, "height": 800})
+    matrix = page.locator("#matrix")
+    expect(matrix.get_by_role("rowheader")).to_have_count(min(count + 1, 10))
+    row = matrix.get_by_role("row").filter(has=page.get_by_role("rowheader", name=HOSTILE[1]))
+    expect(row).to_contain_text("measured: ✗ fails [1]")
+    row.get_by_role("link", name="cause 1").first.click()
+    expect(page.locator(":target")).to_contain_text(SCRIPT)
+    assert (page.locator("img, main script").count(), page.evaluate("document.documentElement.scrollWidth")) == (0, 400)
+    violations = Axe().run(page)
+    assert violations.violations_count == 0, violations.generate_report()

@@ -17,7 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addr
 from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
 from ansible_collections.metal.nodenet.plugins.module_utils.probes import model
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.packets import attempt
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.pods import Source, find_sources
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.pods import find_sources
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.trials import run_request
 
 CONNECTED, FAILED, SILENT = "connected", "failed", "silent"
@@ -56,7 +56,7 @@ def probe_connection(options: ProbeOptions) -> dict[str, Any]:
         if not 0 < value <= highest:
             raise NetfilterError(f"{name}: {value} is not a number from 1 to {highest}")
     with ExitStack() as cleanup:
-        source = next(iter(find_sources([address.text], cleanup)), None) if address else Source("")
+        source = next(iter(find_sources([address.text if address else ""], cleanup)), None)
         if source is None:
             raise NetfilterError(f"source: no network namespace on this node has the address {options.source}")
         connection = model.Connection(source.address, destination.text, options.port,

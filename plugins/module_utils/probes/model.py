@@ -29,9 +29,9 @@ PASSES, DENIED, STOPPED, DIVERTED, OPEN = "passes", "denied", "stopped", "divert
 FITS, REDUCED, VANISHED, NO_ECHO = "fits", "reduced", "vanished", "no echo"
 
 
-def family_of(address: str) -> str:
-    """Return the family of an address or a network."""
-    return IPV6 if ":" in address else IPV4
+def family_in(text: str) -> str:
+    """Return the family of a valid address or network."""
+    return IPV6 if ":" in text else IPV4
 
 
 class Connection(NamedTuple):
@@ -70,7 +70,7 @@ class Sizes(NamedTuple):
     """What echo requests tell about large packets. Sizes are in bytes, with the IP header."""
 
     outcome: str
-    #: The MTU of the source.
+    #: The MTU of the source, or the size that has vanished.
     mtu: int = 0
     #: The largest size that was answered.
     largest: int = 0
@@ -85,13 +85,13 @@ class Prediction(NamedTuple):
     reason: str = ""
     #: The source address with which the request leaves the node.
     seen_source: str = ""
+    #: It is open because a rule stops some of the packets, such as those above a size.
+    is_conditional: bool = False
 
 
 class Trial(NamedTuple):
     """Connections that are tried one after the other, until one arrives. The trials of a node run at the same time."""
 
-    #: Such as the node that they lead to.
-    name: str
     connections: Sequence[Connection]
     #: Whether to send full-sized packets, too.
     with_sizes: bool = False
@@ -130,7 +130,7 @@ class ProbeRequest(NamedTuple):
     def from_json(cls, values: Sequence[Any]) -> ProbeRequest:
         """Convert the request as JSON has it."""
         trials, incoming, pod_networks, seconds = values
-        return cls([Trial(name, _connections(connections), with_sizes) for name, connections, with_sizes in trials],
+        return cls([Trial(_connections(connections), with_sizes) for connections, with_sizes in trials],
                    _connections(incoming), pod_networks, seconds)
 
 

@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nam
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import nft_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.rtnetlink import read_network
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection, family_of
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection, family_in
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, union
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, network_ranges
 
@@ -58,7 +58,7 @@ def find_pods(networks: Sequence[str], cleanup: ExitStack) -> list[Source]:
 
     ``cleanup`` closes the namespaces. Raises ``NetfilterError``.
     """
-    ranges = {family: union(network_ranges(network) for network in networks if family_of(network) == family)
+    ranges = {family: union(network_ranges(network) for network in networks if family_in(network) == family)
               for family in FAMILIES}
 
     def describe(namespace: int, addresses: list[str]) -> list[Source]:
@@ -69,16 +69,20 @@ def find_pods(networks: Sequence[str], cleanup: ExitStack) -> list[Source]:
         return [Source(address, kept, has_own_rules) for address in addresses]
 
     try:
-        pods = in_pods(lambda address: contains(ranges[family_of(address)], address_number(address)), describe)
+        pods = in_pods(lambda address: contains(ranges[family_in(address)], address_number(address)), describe)
     except OSError as error:
         raise NetfilterError(f"the pods of the node could not be found: {error.strerror or error}") from None
+    # Other nodes begin with the lowest address. Their echo requests would change the segment size of the same pair.
     return sorted((source for pod in pods for source in pod),
-                  key=lambda source: (source.has_own_rules, address_number(source.address)))
+                  key=lambda source: (source.has_own_rules, -address_number(source.address)))
 
 
 def find_sources(addresses: Sequence[str], cleanup: ExitStack) -> list[Source]:
-    """Return those of these addresses that the node or one of its pods has. Raises ``NetfilterError``."""
-    own = local_addresses()
+    """Return those of these addresses that the node or one of its pods has. Raises ``NetfilterError``.
+
+    An empty one stands for the address that the node selects.
+    """
+    own = [*local_addresses(), ""]
     others = [address for address in addresses if address not in own]
     return [*(Source(address) for address in addresses if address in own),
             *(find_pods(others, cleanup) if others else ())]

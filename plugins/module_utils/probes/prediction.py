@@ -25,7 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import 
     UDP,
     Connection,
     Prediction,
-    family_of,
+    family_in,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
     Exchange,
@@ -58,7 +58,7 @@ class Predictor:
 
     def predict(self, connection: Connection) -> Prediction:
         """Return what happens to request and reply."""
-        family = family_of(connection.address)
+        family = family_in(connection.address)
         with self._lock:
             try:
                 if family not in self._rules:
@@ -95,7 +95,8 @@ def _prediction(connection: Connection, exchanges: Sequence[Exchange], rules: Ru
         policy = next((cause for cause in causes if cause.code == NETWORK_POLICY), None)
         return Prediction(connection, DENIED if policy else STOPPED, (policy or causes[0]).evidence, connection.source)
     doubts = [*(f"some {cause.evidence}" if cause.outcome == FAILS else cause.evidence for cause in causes), *unknown]
-    sources = {packets.source for packets in leaving}
+    # A pod of the DNS can reach itself through the Service, with another source.
+    sources = {packets.source for packets in leaving if packets.destination != network_ranges(connection.source)}
     source = only(sources.pop()) if len(sources) == 1 else None
     if source is None:
         doubts.append("the source address after the node's NAT is not known")
@@ -104,4 +105,5 @@ def _prediction(connection: Connection, exchanges: Sequence[Exchange], rules: Ru
         # Whatever answers, it is not the endpoint.
         return Prediction(connection, DIVERTED, "a rule diverts the requests to another address", connection.source)
     return Prediction(connection, OPEN if doubts else PASSES, doubts[0] if doubts else "",
-                      connection.source if source is None else rules.address_text(source))
+                      connection.source if source is None else rules.address_text(source),
+                      any(cause.outcome == FAILS for cause in causes))

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import ipaddress
 import os
 import socket
 import struct
@@ -59,7 +60,8 @@ def try_sizes(connection: Connection, seconds: float, tcp_bytes: int = 0) -> Siz
         client.connect((connection.address, 0))
         if not any(_answered(client, icmp, [_SMALL], seconds) for _try in range(2)):
             return Sizes(NO_ECHO)
-        mtu = size = _path_mtu(connection, icmp)
+        size = _path_mtu(connection, icmp)
+        mtu = max(size, _route_mtu(connection, icmp))
         answered: set[int] = set()
         for _try in range(_TRIES):
             answered = _answered(client, icmp, [size], seconds)
@@ -73,7 +75,7 @@ def try_sizes(connection: Connection, seconds: float, tcp_bytes: int = 0) -> Siz
                 (other for other in smaller if _SMALL < other < size), reverse=True), _SMALL], seconds)
     if size in answered:
         return Sizes(FITS if size == mtu else REDUCED, mtu, size)
-    return Sizes(VANISHED, mtu, max(answered)) if answered else Sizes(NO_ECHO)
+    return Sizes(VANISHED, size, max(answered)) if answered else Sizes(NO_ECHO)
 
 
 def _path_mtu(connection: Connection, icmp: _Icmp) -> int:
@@ -81,6 +83,15 @@ def _path_mtu(connection: Connection, icmp: _Icmp) -> int:
     with open_socket(connection, socket.SOCK_DGRAM) as client:
         client.connect((connection.address, 9))
         return min(client.getsockopt(icmp.level, icmp.mtu_option), _LARGEST)
+
+
+def _route_mtu(connection: Connection, icmp: _Icmp) -> int:
+    """Return the MTU without what the kernel has learnt about the destination: that for the address next to it."""
+    address = ipaddress.ip_address(connection.address)
+    with suppress(OSError):
+        # The largest is that of the loopback interface.
+        return _path_mtu(connection._replace(address=str(type(address)(int(address) ^ 1))), icmp) % _LARGEST
+    return 0
 
 
 def _answered(client: socket.socket, icmp: _Icmp, sizes: Sequence[int], seconds: float) -> set[int]:

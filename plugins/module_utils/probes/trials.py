@@ -29,7 +29,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import 
     Sizes,
     Trial,
     TrialResult,
-    family_of,
+    family_in,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.packets import attempt
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.pods import Source, find_pods, find_sources
@@ -113,7 +113,7 @@ def _run_predicted(pods: Sequence[Source], predictor: Predictor, seconds: float,
 
 def _pairs(pods: Sequence[Source], connections: Sequence[Connection]) -> Iterator[tuple[Source, Connection]]:
     """Yield each connection with each of its sources. Both change in each step, so one bad pod costs one attempt."""
-    sources = [[pod for pod in pods if family_of(pod.address) == family_of(connection.address)
+    sources = [[pod for pod in pods if family_in(pod.address) == family_in(connection.address)
                 and connection.source in ("", pod.address)] for connection in connections]
     for turn in range(max(map(len, sources), default=0)):
         for position, (connection, own) in enumerate(zip(connections, sources)):

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.connection_probe import CONNECTED, FAILED, SILENT
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
     FAILS,
     UNCERTAIN,
@@ -21,6 +20,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import prin
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, DROP, REJECT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path, Problem, describe_step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probe_answer import Proof
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probes import Probes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import wrap
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 
@@ -28,11 +29,6 @@ YES, NO, PARTLY = "yes", "no", "partly"
 #: Number of causes, endpoints or conditions that the lines name. The page has all paths.
 _MAX_NAMED = 3
 _INDENT = 10
-_REMAINING = ("the listener: does the pod listen on the target port, and not only on 127.0.0.1?",
-              "the network between the nodes: firewalls, security groups, routes, source address checks",
-              "a full conntrack table, which metal.nodenet.verify reports",
-              "checksum offload of a tunnel: try ethtool -K DEVICE tx-checksum-ip-generic off",
-              "the MTU: it rarely stops a handshake, but it stops large packets after it")
 
 #: A label and a text.
 Line = tuple[str, str]
@@ -43,7 +39,7 @@ class Answer(NamedTuple):
 
     #: ``yes``, ``no``, ``partly`` or ``unknown``.
     word: str
-    #: Whether it is ``yes``, and no real connection has failed.
+    #: Whether it is ``yes``.
     reachable: bool
     question: str
     summary: str
@@ -56,17 +52,18 @@ class Answer(NamedTuple):
     unchecked: Sequence[str]
 
 
-def answer_of(follower: Follower, probe: Mapping[str, str]) -> Answer:
-    """Return the answer when no node is waiting. ``probe``: the result of ``connection_probe``, or empty."""
+def answer_of(follower: Follower, probes: Probes | None = None) -> Answer:
+    """Return the answer when no node is waiting. ``probes``: the real connections, if they were asked for."""
     question, paths, remarks = follower.question, _without_advice(follower.paths), follower.remarks
     word, summary = _summary(paths)
     details = list(_translation(paths)) if word == YES else []
     if word == YES and any(finding.severity == BROKEN for finding in remarks):
         word, details = PARTLY, []
         summary = f"Not always. New connections reach {_some(path.endpoint for path in paths)}, but others fail."
-    reachable = word == YES and probe.get("outcome") != FAILED
-    if word == YES and not reachable:
-        summary = "The nodes let request and reply pass, but the real connection failed."
+    proof = Proof(question, paths, probes) if probes else None
+    tests = list(proof.lines({YES: True, NO: False}.get(word))) if proof else []
+    if proof and word == YES:
+        word, summary = _corrected(proof) or (word, summary)
     causes: dict[Cause, set[str]] = {}
     findings: dict[Finding, set[str]] = {}
     for node, cause in filter(None, (path.problem for path in paths)):
@@ -74,15 +71,15 @@ def answer_of(follower: Follower, probe: Mapping[str, str]) -> Answer:
         findings.setdefault(cause.finding([question.destination.name]), set()).add(node)
     notes = {**follower.notes, **{f"{finding.evidence} ({finding.code})": nodes for finding, nodes in remarks.items()
                                   if finding.severity == NOTE}}
-    unchecked = _unchecked(paths)
+    unchecked = _unchecked(paths, proof.proved if proof else ())
     if word == YES and unchecked:
         details.insert(0, ("Not checked", "; ".join(unchecked)))
     return Answer(
-        word, reachable,
+        word, word == YES,
         f"Can {question.source.title} reach {question.destination.title}?",
-        summary, [*details, *_causes(causes), *_remarks(remarks), *_real(word, probe)],
-        [*question.notes, *(_on_nodes(nodes, text) for text, nodes in notes.items())], paths, {**findings, **remarks},
-        unchecked)
+        summary, [*details, *_causes(causes), *_remarks(remarks), *tests],
+        [*question.notes, *(_on_nodes(nodes, text) for text, nodes in notes.items())], paths,
+        {**findings, **(proof.findings() if proof else {}), **remarks}, unchecked)
 
 
 def format_answer(answer: Answer, width: int) -> list[str]:
@@ -126,12 +123,27 @@ def _summary(paths: Sequence[Path]) -> tuple[str, str]:
     return UNKNOWN, f"Unknown for some paths. The others reach {reached}." if working else "Unknown."
 
 
-def _unchecked(paths: Sequence[Path]) -> list[str]:
+def _corrected(proof: Proof) -> tuple[str, str] | None:
+    """Return what a Yes becomes if real packets do not confirm it."""
+    if proof.working and proof.failing:
+        return PARTLY, f"Not always. Real connections to {_some(proof.failing)} fail, and reach {_some(proof.working)}."
+    if proof.has_failed:
+        text = "The nodes let request and reply pass, but the real connection failed."
+        return (PARTLY, f"Not always. {text}") if proof.working else (NO, f"No. {text}")
+    if proof.failing:
+        return PARTLY, f"Not always. Real connections to {_some(proof.failing)} fail."
+    if proof.loses_large_packets:
+        return PARTLY, "Not always. Connections open, but their full-sized packets vanish."
+    return (UNKNOWN, f"Unknown. Connections open. {proof.doubt}.") if proof.doubt else None
+
+
+def _unchecked(paths: Sequence[Path], proved: Collection[str]) -> list[str]:
     subjects: dict[str, set[str]] = {}
     for path in paths:
         for subject, node in path.unchecked if path.status == WORKS else ():
             subjects.setdefault(subject, set()).add(node)
-    return [subject.replace("{node}", compact_hosts(sorted(nodes))) for subject, nodes in subjects.items()]
+    return [subject.replace("{node}", compact_hosts(sorted(nodes))) for subject, nodes in subjects.items()
+            if subject not in proved]
 
 
 def _translation(paths: Sequence[Path]) -> Iterator[Line]:
@@ -159,27 +171,6 @@ def _remarks(remarks: Mapping[Finding, Collection[str]]) -> Iterator[Line]:
 
 def _on_nodes(nodes: Collection[str], text: str) -> str:
     return f"{compact_hosts(sorted(nodes))}: {text}"
-
-
-def _real(word: str, probe: Mapping[str, str]) -> Iterator[Line]:
-    """Yield whether the real connection agrees with the answer."""
-    if not probe:
-        return
-    outcome, detail = probe["outcome"], probe["detail"]
-    if outcome == SILENT:
-        yield "Test", f"Real connection: {detail}. That proves nothing, because UDP servers ignore unknown requests."
-    elif outcome not in (CONNECTED, FAILED):
-        yield "Test", f"No real connection was tried: {detail}"
-    elif word not in (YES, NO):
-        yield "Test", f"Real connection: {detail}. Other connections can end differently."
-    elif (outcome == CONNECTED) == (word == YES):
-        yield "Test", f"Real connection: {detail}. That agrees."
-    elif outcome == CONNECTED:
-        yield "Test", (f"Real connection: {detail}. That disagrees: the state has changed, or something else has "
-                       "answered, such as a sidecar, an eBPF program or a pod that is not an endpoint.")
-    else:
-        yield "Test", f"Real connection: {detail}. The cause is not in the rules of the nodes."
-        yield from (("Check", text) for text in _REMAINING)
 
 
 def _some(texts: Iterable[str]) -> str:

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probes import Probes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
 
@@ -27,15 +28,13 @@ class Progress:
     """Its file is in Ansible's private temporary directory, and lasts only as long as the run."""
 
     follower: Follower
-    #: The options of ``explain_step``.
+    #: The options of ``explain_step``. Without ``connect``, there are no probes.
     saves: str | None
-    connect: bool
+    probes: Probes | None
     max_nodes: int
     dest: str | None
     #: By node: its packed response, or why it could not be read. A path can return to a node.
     responses: dict[str, str | Cause] = field(default_factory=dict)
-    #: The result of ``connection_probe``.
-    probe: dict[str, str] = field(default_factory=dict)
     name: str = field(default_factory=lambda: uuid4().hex)
 
     def save(self) -> None:

@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import 
     in_order,
     with_findings,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.matrix import matrix_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NO_RESULT
 
 
@@ -44,7 +45,7 @@ def audit_data(audit: Audit, about: Mapping[str, str]) -> dict[str, Any]:
         **about, "counts": audit.counts,
         "nodes": {host: {"verdict": one.verdict, "kube_proxy": one.version} for host, one in audit.hosts.items()},
         "findings": [{**one.to_json(), "nodes": hosts} for one, hosts in audit.findings.items()],
-        "summaries": dict(audit.summaries)})
+        "matrix": matrix_of(audit).to_json(), "summaries": dict(audit.summaries)})
 
 
 def slice_stats(audit: Audit, data: Mapping[str, Any]) -> dict[str, Any]:

@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_summary as format_plan_summary
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.matrix import Matrix, matrix_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import AUDIT, PLAN, View
 
 
@@ -38,6 +39,8 @@ class Page(NamedTuple):
     causes: Mapping[Finding, Sequence[str]] = {}
     #: Hosts by changed option. Only a plan has them.
     options: Mapping[str, Sequence[str]] = {}
+    #: Only an audit of several hosts has it.
+    matrix: Matrix | None = None
 
 
 def plan_page(fleet: Fleet, about: Mapping[str, Any]) -> Page:
@@ -58,4 +61,5 @@ def audit_page(audit: Audit, groups: Sequence[Group], about: Mapping[str, Any]) 
     """Return the page of an audit. ``groups``: the hosts that differ."""
     return Page("Audit", format_summary(audit), about, AUDIT, groups, {}, audit.warnings, audit.groups,
                 "Traffic that is not treated as desired", "Rules that differ",
-                "The playbook metal.nodenet.plan writes all of them to plan.md.", audit.causes)
+                "The playbook metal.nodenet.plan writes all of them to plan.md.", audit.causes,
+                matrix=matrix_of(audit) if len(audit.hosts) > 1 else None)

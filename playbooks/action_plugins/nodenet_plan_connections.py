@@ -1,0 +1,77 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The task of verify.yml that chooses the next connections of all nodes. ``survey`` names an earlier result."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Any
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items, no_garbage_collection
+from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.store import SurveyFiles
+from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.survey import Survey, not_measured
+from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_node_name
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError, read_host
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import stored_objects
+
+
+class ActionModule(ActionBase):
+    """Begin a survey, or evaluate its last round."""
+
+    TRANSFERS_FILES = False
+    _requires_connection = False
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Return the name of the survey, and whether a node has something to do."""
+        super().run(tmp, task_vars)
+        variables, name = Variables.of_task(self, task_vars), str(self._task.args.get("survey", ""))
+        try:
+            if not name and not variables.is_on("nodenet_connect"):
+                return {"changed": False, "skipped": True}
+            files = SurveyFiles(name)
+            with no_garbage_collection():
+                has_requests = files.advance() if name else _begin(files, variables)
+        except (OSError, ValueError, ReportError) as error:
+            raise AnsibleActionFail(str(error)) from None
+        return {"changed": False, "survey": files.name, "has_requests": has_requests}
+
+
+def _begin(files: SurveyFiles, variables: Variables) -> bool:
+    snapshot, nodes = variables.get("fleet_snapshot"), _audited_nodes(variables)
+    counts = Counter(nodes.values())
+    hosts = {node: host for host, node in nodes.items() if counts[node] == 1}
+    survey, reason = None, "several hosts have the name of this Node"
+    if variables.is_on("fleet_of_saves"):
+        reason = "with nodenet_saves, no node is accessed, so nodenet_connect has no effect"
+    elif not snapshot.get("path"):
+        reason = "nodenet_connect needs one cluster for all hosts. Set nodenet_cluster_api or nodenet_cluster_file"
+    else:
+        pods = ClusterWorkloads(*stored_objects(snapshot["workloads"])).all.pods if snapshot.get("workloads") else ()
+        try:
+            survey = Survey(load_items(snapshot["path"]), pods, hosts.keys())
+        except (NetfilterError, ValueError) as error:
+            reason = str(error)
+    return files.begin(survey, hosts, {host: not_measured(reason) for host, node in nodes.items()
+                                       if not survey or node not in hosts})
+
+
+def _audited_nodes(variables: Variables) -> dict[str, str]:
+    """Return the name of the Node by host, for the hosts that could be read."""
+    nodes, results = {}, results_folder(variables.get("nodenet_results_dir"))
+    for host in variables.raw["ansible_play_hosts"]:
+        modules = read_host(results / host)
+        if any(not module.error for module in modules):
+            nodes[str(host)] = next((module.summary[NODE] for module in modules if NODE in module.summary), "")
+    for host in (host for host, node in nodes.items() if not node):
+        # Computing the variables of a host is slow.
+        value = variables.raw["hostvars"][host].get
+        nodes[host] = str(value("node_name") or kubespray_node_name(value) or host.lower())
+    return nodes

@@ -1,0 +1,41 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The task of verify.yml in which a node does its part of one round of connections."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible.errors import AnsibleError
+from ansible.plugins.action import ActionBase
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
+from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.store import SurveyFiles
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+
+
+class ActionModule(ActionBase):
+    """Run ``connection_probe`` if the host has a request. An error is a result, and the task does not fail."""
+
+    TRANSFERS_FILES = False
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Keep the response for the next task."""
+        super().run(tmp, task_vars)
+        variables, files = Variables.of_task(self, task_vars), SurveyFiles(str(self._task.args["survey"]))
+        host = str(variables.raw["inventory_hostname"])
+        request = files.request_of(host)
+        if not request:
+            return {"changed": False, "skipped": True}
+        result: dict[str, Any] = {"failed": True, "msg": "nodenet_connect is off for this host"}
+        try:
+            if variables.is_on("nodenet_connect"):
+                result = self._execute_module(module_name="metal.nodenet.connection_probe",
+                                              module_args={"request": request}, task_vars=task_vars)
+        except (AnsibleError, ValueError) as error:
+            result = {"failed": True, "msg": str(error)}
+        finally:
+            self._remove_tmp_path(self._connection._shell.tmpdir)
+        files.respond(host, result.get("response", ""), one_line(error_of(result)))
+        return {"changed": False, "skipped": bool(result.get("failed"))}

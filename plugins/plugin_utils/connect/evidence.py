@@ -1,0 +1,226 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Collects what the nodes report about one route, and decides what it proves."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping
+from dataclasses import dataclass, field
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.probes import model
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
+    Attempt,
+    Connection,
+    Prediction,
+    Trial,
+    TrialResult,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.trials import MOST_ATTEMPTS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.measurement import (
+    DENIED,
+    ERRORS,
+    FAILS,
+    PROBABLY_FAILS,
+    STOPPED,
+    UNCLEAR,
+    UNTESTED,
+    WORKS,
+    Measurement,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.targets import Route
+
+_POSSIBLE = (model.PASSES, model.OPEN)
+
+
+class Checked(NamedTuple):
+    """What the nodes have answered in one round of checks."""
+
+    #: By node and connection.
+    predictions: Mapping[tuple[str, Connection], Prediction]
+    #: The targets that do not answer their own node, each with that node.
+    dead: frozenset[tuple[str, str]]
+
+    def passes(self, node: str, connection: Connection) -> bool:
+        """Return whether a node certainly lets a connection pass."""
+        prediction = self.predictions.get((node, connection))
+        return prediction is not None and prediction.outcome == model.PASSES
+
+
+@dataclass
+class Evidence:
+    """A route is tried. If that fails, it is checked at its other end, tried again, and checked again."""
+
+    route: Route
+    trials: list[TrialResult] = field(default_factory=list)
+    checks: list[Checked] = field(default_factory=list)
+
+    @property
+    def _attempts(self) -> list[Attempt]:
+        return [attempt for trial in self.trials for attempt in trial.attempts]
+
+    @property
+    def _arrived(self) -> Attempt | None:
+        return next((attempt for attempt in self._attempts if attempt.outcome in model.ARRIVED), None)
+
+    @property
+    def _lost(self) -> list[Attempt]:
+        return [attempt for attempt in self._attempts if attempt.outcome in model.LOST]
+
+    @property
+    def _possible(self) -> list[Prediction]:
+        """The connections that the source's node lets pass, as the last trial has found them."""
+        predictions = {prediction.connection: prediction for prediction in self.trials[-1].predictions
+                       if prediction.outcome in _POSSIBLE}
+        if self.route.peer:
+            return list(predictions.values())
+        # One pod stands for the node, because all nodes ask the same few nodes about the DNS.
+        return sorted(predictions.values(), key=lambda prediction: prediction.outcome != model.PASSES)[:1]
+
+    def _ends(self, leaving: Prediction) -> list[tuple[str, Connection]]:
+        """Return the nodes that a connection can reach, each with the connection as it arrives."""
+        ends = [(self.route.peer, leaving.connection)] if self.route.peer else self.route.servers
+        return [(node, connection._replace(source=leaving.seen_source)) for node, connection in ends]
+
+    def _echoes(self) -> list[tuple[str, Connection]]:
+        [leaving] = next(trial.predictions for trial in self.trials if trial.sizes)
+        return [(node, connection.echo)
+                for node, connection in ((self.route.node, leaving.connection), *self._ends(leaving))]
+
+    def questions(self) -> list[tuple[str, Connection]]:
+        """Return the connections that nodes have to check after a trial."""
+        if len(self.trials) <= len(self.checks):
+            return []
+        if self._arrived:
+            sizes = self.trials[-1].sizes
+            return self._echoes() if sizes and sizes.outcome == model.VANISHED and not self.checks else []
+        return [end for leaving in self._possible for end in self._ends(leaving)] if self._lost else []
+
+    def next_trial(self) -> Trial | None:
+        """Return the first trial, or the second one with the connections that both nodes let pass."""
+        route = self.route
+        if not self.trials:
+            return Trial(route.connections, with_sizes=bool(route.peer))
+        if len(self.trials) != 1 or not self.checks:
+            return None
+        if self._arrived:
+            return Trial([self._arrived.connection], with_sizes=True)
+        if not route.peer:
+            return Trial([leaving.connection for leaving in self._possible] * MOST_ATTEMPTS)
+        tried = {attempt.connection for attempt in self._attempts}
+        certain = [leaving.connection for leaving in self._possible if self._is_certain(leaving)]
+        others = [leaving.connection for leaving in self._possible
+                  if leaving.connection not in tried and self._may_work(leaving)]
+        connections = list(dict.fromkeys([*sorted(certain, key=tried.__contains__), *others]))[:MOST_ATTEMPTS]
+        return Trial(connections, with_sizes=True) if connections else None
+
+    def _may_work(self, leaving: Prediction) -> bool:
+        [(node, connection)] = self._ends(leaving)
+        arriving = self.checks[-1].predictions.get((node, connection))
+        return arriving is not None and arriving.outcome in _POSSIBLE and (
+            (node, connection.target) not in self.checks[-1].dead)
+
+    def _is_certain(self, leaving: Prediction) -> bool:
+        """Return whether nothing that the nodes know excuses a failure, in all checks so far."""
+        ends = self._ends(leaving)
+        if leaving.outcome != model.PASSES or not self.checks:
+            return False
+        if not self.route.peer:
+            return self._is_dns_dead() or all(check.passes(*end) for check in self.checks for end in ends)
+        return all(check.passes(node, connection) and (node, connection.target) not in check.dead
+                   for check in self.checks for node, connection in ends)
+
+    def _is_dns_dead(self) -> bool:
+        return all((node, connection.target) in check.dead
+                   for check in self.checks for node, connection in self.route.servers)
+
+    @property
+    def learnt_mtu(self) -> int:
+        """The size that "packet too big" has taught the source; 0 if there was none."""
+        return next((trial.sizes.largest for trial in self.trials
+                     if trial.sizes and trial.sizes.outcome == model.REDUCED), 0)
+
+    def measurement(self, opposite: Evidence | None) -> Measurement:
+        """Return what the evidence proves. ``opposite``: that of the other direction, if there is one."""
+        attempt = self._arrived or next(reversed(self._lost or self._attempts), None)
+        if attempt is None:
+            return Measurement(self.route.peer, *self._without_attempt())
+        measured = Measurement(self.route.peer, WORKS, attempt.detail, attempt.connection.source,
+                               attempt.connection.target)
+        if attempt.outcome == model.SERVER_FAILURE:
+            return measured._replace(result=ERRORS)
+        if attempt.outcome == model.INTERCEPTED:
+            return measured._replace(result=UNTESTED, detail="a proxy in each pod accepts all connections")
+        if attempt.outcome in model.ARRIVED:
+            large, large_detail = self._large(attempt, opposite.learnt_mtu if opposite else 0)
+            return measured._replace(large=large, large_detail=large_detail)
+        result, detail = self._failure(attempt)
+        return measured._replace(result=result, detail=detail)
+
+    def _without_attempt(self) -> tuple[str, str]:
+        trial = self.trials[0]
+        if any(prediction.outcome == model.DENIED for prediction in trial.predictions):
+            return DENIED, "network policies deny all pairs of pods that were traced"
+        reasons = [trial.problem, *(prediction.reason for prediction in trial.predictions), "the pods were deleted"]
+        return UNTESTED, next(filter(None, reasons))
+
+    def _failure(self, attempt: Attempt) -> tuple[str, str]:
+        repeated = {lost.connection for lost in self.trials[-1].attempts if lost.outcome in model.LOST}
+        if len(self.checks) == 2 and any(leaving.connection in repeated and self._is_certain(leaving)
+                                         for leaving in self._possible):
+            if not self.route.peer and self._is_dns_dead():
+                return FAILS, f"{attempt.detail}, and the pods of the DNS do not answer their own nodes"
+            return FAILS, attempt.detail
+        if not self._possible:
+            stopped = next((prediction for prediction in self.trials[-1].predictions
+                            if prediction.outcome == model.STOPPED), None)
+            return (STOPPED, f"on {self.route.node}, {stopped.reason}") if stopped else (
+                UNCLEAR, "the pods or their rules have changed during the test")
+        excuses = dict(self._excuses())
+        return next(((result, excuses[result]) for result in (UNCLEAR, STOPPED, DENIED, UNTESTED) if result in excuses),
+                    (UNCLEAR, "the pods or their rules have changed during the test"))
+
+    def _excuses(self) -> Iterator[tuple[str, str]]:
+        """Yield a result and its reason for each connection whose failure is no proof."""
+        check = self.checks[-1] if self.checks else Checked({}, frozenset())
+        for leaving in self._possible:
+            for node, connection in self._ends(leaving):
+                arriving = check.predictions.get((node, connection))
+                if arriving is None:
+                    yield UNCLEAR, "no reply, and the rules at the other end were not checked"
+                elif arriving.outcome == model.DENIED:
+                    yield DENIED, "network policies deny all pairs of pods that were traced"
+                elif (node, connection.target) in check.dead and self.route.peer:
+                    yield UNTESTED, "the endpoints do not answer their own node"
+                elif arriving.outcome == model.STOPPED:
+                    yield STOPPED, f"on {node}, {arriving.reason}"
+                elif leaving.reason or arriving.reason:
+                    yield UNCLEAR, f"no reply, but {leaving.reason or arriving.reason}"
+
+    @property
+    def is_unexplained(self) -> bool:
+        """Whether connections got no reply that the source's node certainly lets pass."""
+        return bool(self._lost) and any(leaving.outcome == model.PASSES for leaving in self._possible)
+
+    def _large(self, attempt: Attempt, learnt_by_peer: int) -> tuple[str, str]:
+        results = [trial.sizes for trial in self.trials if trial.sizes]
+        if not results:
+            return UNTESTED, ""
+        sizes = results[-1]
+        if sizes.outcome == model.NO_ECHO:
+            return UNTESTED, "echo requests get no reply"
+        if sizes.outcome != model.VANISHED:
+            return WORKS, f"{sizes.largest} bytes pass" + (
+                f", and path MTU discovery works for {sizes.mtu}" if sizes.outcome == model.REDUCED else "")
+        detail = f"packets of {sizes.mtu} bytes vanish without an ICMP error, and those of {sizes.largest} pass"
+        is_tcp_small = 0 < attempt.tcp_bytes <= sizes.largest
+        # A pod offers smaller segments only to those addresses for which it has learnt an MTU.
+        if is_tcp_small and attempt.tcp_bytes != learnt_by_peer:
+            return UNCLEAR, f"{detail}. TCP stays below that size"
+        echoes = [check.predictions.get(echo) for check in self.checks for echo in self._echoes()]
+        if any(prediction.is_conditional for prediction in echoes if prediction):
+            return UNCLEAR, f"{detail}. A rule of a node may drop large echo requests"
+        is_certain = len(results) == 2 and not is_tcp_small and all(
+            prediction and prediction.outcome == model.PASSES for prediction in echoes)
+        return FAILS if is_certain else PROBABLY_FAILS, detail

@@ -1,0 +1,117 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Converts what the nodes have measured to findings, and adds both to an audit."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE, Summary
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
+    BROKEN,
+    NOTE,
+    WARNING,
+    Code,
+    Finding,
+    merge_subjects,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
+from ansible_collections.metal.nodenet.plugins.plugin_utils.across.mtu import LARGE_PACKETS_LOST
+from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.expectations import Expectations
+from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.measurement import (
+    ERRORS,
+    FAILS,
+    NOT_MEASURED,
+    PROBABLY_FAILS,
+    STOPPED,
+    UNTESTED,
+    WORKS,
+    Measurement,
+    measurements_in,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, with_findings
+
+PATH_FAILS = Code(
+    "path-fails", BROKEN, "with `nodenet_connect`: real connections between pods fail, although the rules and routes "
+    "of both nodes let them pass",
+    "Check firewalls, security groups and source address checks between the nodes, in both directions and also for "
+    "the port of a tunnel. Then check the tunnel's checksum offload: ethtool -K DEVICE tx-checksum-ip-generic off")
+#: The audit reports the same code if the links of the nodes show the cause.
+MEASURED_MTU = LARGE_PACKETS_LOST._replace(fix=(
+    "Lower the MTU of the pods in the configuration of the CNI, or raise that of the network between the nodes. Let "
+    "the ICMP errors \"fragmentation needed\" and \"packet too big\" pass"))
+DNS_SILENT = Code(
+    "dns-silent", BROKEN, "with `nodenet_connect`: the DNS of the cluster does not answer real queries of pods",
+    "Check the pods of the DNS and their logs, and whether UDP passes between the nodes")
+DOUBTFUL = Code(
+    "connection-doubtful", WARNING, "with `nodenet_connect`: a real connection has failed, or the DNS has answered "
+    "with an error, but an outage is not certain",
+    "Ask metal.nodenet.explain about this connection with nodenet_connect, with both nodes in the run")
+NOT_CONNECTED = Code(
+    "not-connected", NOTE, "with `nodenet_connect`: a connection could not be tried, or its result proves nothing",
+    "To test a particular pair of pods, use metal.nodenet.explain with nodenet_connect")
+
+
+def with_measurements(audit: Audit, by_host: Mapping[str, Summary]) -> Audit:
+    """Return an audit with further topics of summaries, and with the findings that follow from them."""
+    expectations = Expectations(audit)
+    by_host = {host: summary for host, summary in by_host.items() if host in audit.hosts}
+    summaries = {**audit.summaries, **{host: {**summary, **audit.summaries.get(host, {})}
+                                       for host, summary in by_host.items()}}
+    hosts = {summary.get(NODE): host for host, summary in summaries.items()}
+    findings = {}
+    for host, summary in by_host.items():
+        # If the audit has named the cause, the advice for paths without one would mislead.
+        explained = [measured for _family, measured in measurements_in(summary)
+                     if expectations.explains(host, hosts.get(measured.peer, ""), measured)]
+        findings[host] = merge_subjects(_findings(summary, explained)).values()
+    return with_findings(audit._replace(summaries=summaries), findings)
+
+
+def _findings(summary: Summary, explained: Sequence[Measurement]) -> Iterator[Finding]:
+    for reason in summary.get(NOT_MEASURED, {}).values():
+        yield NOT_CONNECTED.finding(f"no real connection was tried: {reason}")
+    measurements = measurements_in(summary)
+    kinds = {bool(measured.peer) for _family, measured in measurements}
+    if kinds == {True}:
+        yield NOT_CONNECTED.finding("no real DNS query was sent: the cluster has no DNS Service with ready endpoints "
+                                    "that are all its own")
+    elif kinds == {False}:
+        yield NOT_CONNECTED.finding("no real connection between pods was tried: no other node has a pod that is a "
+                                    "ready TCP endpoint")
+    for family, measured in measurements:
+        over = " over IPv6" if family == IPV6 else ""
+        if measured in explained:
+            continue
+        if not measured.peer:
+            yield from _of_dns(measured, over)
+        else:
+            yield from _of_peer(measured, over, f"{summary[NODE]} to {measured.peer}")
+
+
+def _of_dns(measured: Measurement, over: str) -> Iterator[Finding]:
+    if measured.result == FAILS:
+        yield DNS_SILENT.finding(f"real queries of pods to the cluster's DNS at {measured.destination} fail: "
+                                 f"{measured.detail}")
+    elif measured.result in (PROBABLY_FAILS, STOPPED, ERRORS):
+        yield DOUBTFUL.finding(f"real queries to the cluster's DNS{over} fail: {measured.detail}")
+    elif measured.result != WORKS:
+        yield NOT_CONNECTED.finding(f"no real query proves that the cluster's DNS answers{over}: {measured.detail}")
+
+
+def _of_peer(measured: Measurement, over: str, pair: str) -> Iterator[Finding]:
+    if measured.result == FAILS:
+        yield PATH_FAILS.finding(f"real connections between pods{over} fail ({measured.detail}), although the rules "
+                                 "and routes of both nodes let them pass", [pair])
+    elif measured.result in (PROBABLY_FAILS, STOPPED):
+        yield DOUBTFUL.finding(f"real connections between pods{over} fail: {measured.detail}", [pair])
+    elif measured.result != WORKS:
+        yield NOT_CONNECTED.finding(f"no real connection proves the path between pods{over}: {measured.detail}", [pair])
+    elif measured.large == UNTESTED:
+        yield NOT_CONNECTED.finding(f"full-sized packets{over} were not tested, because echo requests between the "
+                                    "pods get no reply", [pair])
+    elif measured.large != WORKS:
+        code = {FAILS: MEASURED_MTU, PROBABLY_FAILS: DOUBTFUL}.get(measured.large, NOT_CONNECTED)
+        yield code.finding(f"the path between pods{over} has a smaller MTU than the pods: "
+                           f"{measured.large_detail}", [pair])

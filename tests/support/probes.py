@@ -1,0 +1,49 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The connections of ``nodenet_connect`` without Ansible."""
+
+from __future__ import annotations
+
+import json
+
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import ProbeResponse
+from ansible_collections.metal.nodenet.plugins.modules import connection_probe
+from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.survey import Survey
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import answer_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probes import Probes
+
+from support.explain import follow, read_state
+
+#: Only what is meant to fail waits so long. TCP repeats its first packet after one second.
+SECONDS = 1.2
+
+
+def run_request(node, request):
+    """Return the response of a node."""
+    result = node.run_module(connection_probe, {"request": json.dumps(request)})
+    assert not result.get("failed"), result
+    return ProbeResponse.from_json(json.loads(result["response"]))
+
+
+def survey(items, nodes, pods=(), before_round=lambda number: None):
+    """Return the summaries by node, and the requests of each round."""
+    running, rounds = Survey(items, pods, list(nodes), [SECONDS] * 4), []
+    while requests := running.next_requests():
+        rounds.append(requests)
+        before_round(len(rounds))
+        running.receive({name: run_request(nodes[name], request) for name, request in requests.items()})
+    return {name: {"node": name, **summary} for name, summary in running.summaries().items()}, rounds
+
+
+def explain_with_packets(question, nodes, seconds=SECONDS):
+    """Return the answer of explain with ``nodenet_connect``."""
+    probes = Probes.of(question)
+    probes.seconds = seconds
+
+    def state_of(name):
+        state = read_state(nodes[name])
+        probes.on_node(question, name, lambda request: run_request(nodes[name], request))
+        return state
+
+    return answer_of(follow(question, state_of), probes)
