@@ -103,6 +103,18 @@ def test_the_audit_says_what_a_bundle_lacks(bundle, tmp_path, tool, packing, tex
     assert not (tmp_path / ".nodenet/snapshots").exists()
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("packing", [".tar.gz", ""])
+def test_an_export_of_objects_without_rules_is_not_compared(tmp_path, packing):
+    other = {"apiVersion": "operator.example.org/v1", "kind": "ServiceCA", "metadata": {"name": "cluster"}}
+    run = offline(tmp_path, pack_files(tmp_path / "bundle", {
+        "top/namespaces/default/objects.yaml": yaml.safe_dump({"kind": "List", "items": ITEMS}),
+        "top/cluster-scoped-resources/operator.example.org/cluster.yaml": yaml.safe_dump(other)}, packing)).ok()
+    assert "1 node: 1 not compared" in run.flat
+    assert "has no output of iptables-save for this node" in run.flat
+    assert "Did you mean" not in run.flat
+
+
 def test_redacted_addresses_are_named_as_the_cause(bundle, nft_node, tmp_path):
     hidden = {"cluster-resources/services/default.json": listed(service(clusterIP="***HIDDEN***"))}
     with pytest.raises(ClusterFileError, match=r"services/default.json .*--redact=false"):

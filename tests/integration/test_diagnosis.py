@@ -246,7 +246,8 @@ def test_what_may_be_intended_is_only_noted(site, change, codes):
     ("ip link add docker0 up type bridge; ip addr add 10.245.0.1/24 dev docker0", "address-conflict"),
     (f"ip addr add {REMOTE} dev lo", "address-conflict"),
     (firewall("forward priority 9", "meta mark set 0"), "unmasqueraded"),
-    ("ip link add eth1 up type veth; ip addr add 198.51.100.1/30 dev eth1; ip route add 192.0.2.50 dev eth1;"
+    ("ip link add eth1 up type veth peer name far1; ip link set far1 up;"
+     "ip addr add 198.51.100.1/30 dev eth1; ip route add 192.0.2.50 dev eth1;"
      "sysctl net.ipv4.conf.eth0.rp_filter=1 net.ipv4.conf.all.rp_filter=0", "asymmetric-route"),
     ("ip link add vx up type vxlan id 1 dstport 8472; ip addr add 10.244.0.0/32 dev vx;"
      "ip route replace 10.245.0.0/16 via 10.245.0.0 dev vx onlink; iptables -A INPUT -p udp --dport 8472 -j DROP",

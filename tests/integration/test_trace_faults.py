@@ -1,11 +1,15 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""With random rules, sysctls and routes, no certain prediction of the trace contradicts a real connection."""
+"""With random rules, sysctls and routes, no certain prediction of the trace contradicts a real connection.
+
+The same holds for explain and the audit in a cluster with damaged tunnels, links and MTUs.
+"""
 
 from __future__ import annotations
 
 import pytest
+from support.cluster_rounds import run_round
 from support.fault_rounds import run_rounds
 from support.wired_node import BRIDGED, PROXIES, ROUTED, wired_node
 
@@ -36,3 +40,15 @@ def test_a_third_of_1000_rounds(proxy, tmp_path):
     print(f"{len(outcomes)} predictions, {len(certain)} certain, {len(failed)} of them failures")
     assert len(certain) >= 0.95 * len(outcomes), [one.text for one in outcomes if not one.is_certain][:5]
     assert 0.15 < len(failed) / len(certain) < 0.85, "the faults must break some connections, and not all"
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("first", [0, 16, 32])
+def test_damaged_tunnels_links_and_mtus(first, tmp_path_factory):
+    outcomes = [outcome for seed in range(first, first + 16)
+                for outcome in run_round(seed, tmp_path_factory.mktemp("round"))]
+    certain = [outcome for outcome in outcomes if outcome.predicted is not None]
+    for outcome in certain:
+        assert outcome.predicted == outcome.real, outcome.text
+    assert len(certain) >= 0.9 * len(outcomes)
+    assert {outcome.real for outcome in certain} == {True, False}

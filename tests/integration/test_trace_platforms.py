@@ -143,6 +143,7 @@ def test_the_trace_is_right_or_open(name, tmp_path):
                 real = wired.servers.connect(wired.hosts[client], "tcp", (source, 47123), tuple(destination),
                                              LONG if said == WORKS else 20 * SHORT)
                 assert bool(real) == (said == WORKS), result["summary"]
+                assert not real or {end["destination"] for end in result["ends"]} == {real.destination}
             assert not any(end["result"] == "unknown" and "Accept" in end["cause"]["fix"] for end in result["ends"])
 
 

@@ -64,7 +64,7 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) 
         # A virtual server gets packets only if the node has its address.
         addresses = [*addresses, *([one for found in node.link_addresses().values() for one in found]
                                    or [split_key(key)[1] for key in servers])]
-    own = Addresses.of_node(node, family, addresses)
+    own = Addresses.of_node(node, family, addresses, routing)
     rules = RuleSet(family, tables, own, partial(_find_set, node), routing, servers)
     if not routing and not node.is_live and node.has(INTERFACES):
         rules.saved_interfaces = union(map(interface_names, node.read(INTERFACES)))

@@ -116,7 +116,7 @@ def _failure(exchange: Exchange, view: NodeView | None, may_be_intended: bool,
     if cause.code == BLOCKED and is_policy_engine(step):
         cause = calico_drop(cause, view, exchange, is_essential) or denied(cause, view, exchange)
     if may_be_intended and cause.code in (BLOCKED, NO_ROUTE, LINK_DOWN):
-        return cause._replace(code=RESTRICTED)
+        return cause._replace(code=RESTRICTED, fix=LINK_DOWN.fix if cause.code == LINK_DOWN else cause.fix)
     return cause
 
 

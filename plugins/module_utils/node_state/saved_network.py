@@ -135,7 +135,7 @@ def _links(of_link: Sequence[SavedLink], of_address: Sequence[SavedLink],
         addresses.setdefault(entry.name, []).extend(entry.link.addresses)
     links = {name: entry.link._replace(
         addresses=list(dict.fromkeys(addresses.get(name, ()))), sysctls={},
-        peer_index=entries[entry.peer].link.index if entry.peer in entries else entry.link.peer_index,
+        peer_index=entries[entry.peer].link.ifindex if entry.peer in entries else entry.link.peer_index,
         others=entry.link.others if entry.has_details else ("the unsaved state",)) for name, entry in entries.items()}
     for name, hairpin, state in ports:
         if name in links and links[name].hairpin is None and links[name].master:

@@ -17,6 +17,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_networ
     NO_PEER_ROUTE,
     TUNNEL_MISSING,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import IPIP, VXLAN
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, WARNING, Code, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
@@ -76,6 +77,8 @@ def _causes(view: NodeView, routing: Routing, pods: Sequence[tuple[str, int]]) -
         node != view.node_name and route.type == UNICAST and not route.network.endswith("/0")
         for (node, _address), route in zip(pods, routes))
     has_direct_routes = bool(intersect(gateways, view.node_addresses))
+    has_tunnel = any(routing.links[name].kind in (VXLAN, IPIP) for route in view.pod_routes
+                     for name in route.interfaces)
     for (node, address), route in zip(pods, routes):
         is_default, is_own = route.network.endswith("/0"), node == view.node_name
         if route.type != UNICAST:
@@ -90,7 +93,8 @@ def _causes(view: NodeView, routing: Routing, pods: Sequence[tuple[str, int]]) -
         elif not is_own and gateways and _is_closed_bridge(routing, route) and contains(view.assigned, address):
             cause = Cause(ADDRESS_CONFLICT, f"the network {route.network} of the bridge {route.interfaces[0]} hides "
                                             "the route to pods of other nodes")
-        elif has_direct_routes and _leads_to_other_neighbour(view, route, view.cluster.nodes[node].addresses):
+        elif (has_direct_routes or (has_tunnel and _belongs_in_tunnel(view, address))) and _leads_to_other_neighbour(
+                view, route, view.cluster.nodes[node].addresses):
             cause = Cause(POD_ROUTE, f"the route `{route.network} via {route.gateway}` does not lead to {node}")
         else:
             yield None
@@ -100,6 +104,12 @@ def _causes(view: NodeView, routing: Routing, pods: Sequence[tuple[str, int]]) -
         # If the gateway is a node, explain follows the packets there.
         is_followed = not is_own and intersect(view.addresses([route.gateway]), view.node_addresses)
         yield cause._replace(outcome=WORKS if is_followed or cause.code == DEFAULT_ROUTE else UNKNOWN)
+
+
+def _belongs_in_tunnel(view: NodeView, address: int) -> bool:
+    """Return False for a pod in a pool of Calico that routers carry, beside another pool with a tunnel."""
+    pool = view.cni.pool_of(address)
+    return pool is None or bool(pool.tunnel)
 
 
 def _is_closed_bridge(routing: Routing, route: Route) -> bool:

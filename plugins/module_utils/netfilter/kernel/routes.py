@@ -40,7 +40,7 @@ class Link(NamedTuple):
     calls_netfilter: Sequence[str] = ()
     #: The bridge, bond or VRF that it is a port of.
     master: str = ""
-    index: int = 0
+    ifindex: int = 0
     #: Whether it is switched on, and whether it also has a carrier.
     up: bool | None = None
     carrier: bool | None = None

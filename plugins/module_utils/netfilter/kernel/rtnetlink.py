@@ -69,12 +69,13 @@ def read_network() -> dict[str, Any]:
         routes, rules = ({family: [message for message in _dump(kernel, kind, number) if message[0] == number]
                           for family, number in _FAMILIES.items()} for kind in (_GET_ROUTE, _GET_RULE))
         hop_messages = _dump(kernel, _GET_NEXT_HOP, 0, _HOP_OBJECT.size)
-        link_messages = [(*_LINK.unpack_from(message)[3:5], dict(attributes(message, _LINK.size)))
+        link_messages = [(_LINK.unpack_from(message)[3], _LINK.unpack_from(message)[4],
+                          dict(attributes(message, _LINK.size)))
                          for message in kernel.dump(_GET_LINK, bytes(_LINK.size))]
         addresses = kernel.dump(_GET_ADDRESS, bytes(_ADDRESS.size))
         names = {index: _name(fields[_NAME]) for index, _flags, fields in link_messages}
         links = {names[index]: _link(index, flags, fields, names) for index, flags, fields in link_messages}
-        filtered = filtered_links(kernel, {link.index for link in links.values() if link.kind == "ifb"})
+        filtered = filtered_links(kernel, {link.ifindex for link in links.values() if link.kind == "ifb"})
     for name in (names[index] for index in filtered if index in names):
         links[name] = links[name]._replace(others=(*links[name].others, "the tc filter"))
     for message in addresses:
@@ -138,7 +139,7 @@ def _link(index: int, flags: int, fields: _Fields, names: Mapping[int, str]) -> 
     link = Link(
         kind, [], {name: int.from_bytes(ipv4[4 * at:4 * at + 4], sys.byteorder) for name, at in LINK_SYSCTLS.items()},
         calls_netfilter=tuple(name for name, key in _BRIDGE_CALLS.items() if kind == "bridge" and _number(data, key)),
-        master=names.get(_number(fields, _MASTER), ""), index=index, up=bool(flags & _UP),
+        master=names.get(_number(fields, _MASTER), ""), ifindex=index, up=bool(flags & _UP),
         carrier=bool(flags & _LOWER_UP), mtu=_number(fields, _MTU), mac=_mac(fields.get(_MAC, b"")),
         lower=names.get(parent, "") if is_here and kind not in PAIRS and parent != index else "",
         peer_index=parent if kind in PAIRS else 0, promiscuous=bool(_number(fields, _PROMISCUITY)),

@@ -38,7 +38,7 @@ def saved_link(entry: Entry) -> SavedLink:
     addresses = [address.network("local", "prefixlen") for address in entry.parts("addr_info")
                  if address.text("family") in ("inet", "inet6")]
     link = Link(
-        kind, addresses, {}, master=entry.text("master"), index=entry.number("ifindex", None),
+        kind, addresses, {}, master=entry.text("master"), ifindex=entry.number("ifindex", None),
         calls_netfilter=tuple(family for family, key in ((IPV4, "nf_call_iptables"), (IPV6, "nf_call_ip6tables"))
                               if data.flag(key)),
         up="UP" in flags if "flags" in entry else None, carrier="LOWER_UP" in flags if "flags" in entry else None,

@@ -40,12 +40,18 @@ class Addresses(NamedTuple):
         return cls(union(by_interface.values()), by_interface, union(map(network_ranges, broadcast)))
 
     @classmethod
-    def of_node(cls, node: NodeState, family: str, more: Iterable[str] = ()) -> Addresses:
-        """Return the addresses of a node, or ``more`` if its state has none. Raises ``NetfilterError``."""
+    def of_node(cls, node: NodeState, family: str, more: Iterable[str] = (),
+                routing: Routing | None = None) -> Addresses:
+        """Return the addresses of a node, or ``more`` if its state has none. Raises ``NetfilterError``.
+
+        Only ``routing`` tells which whole networks are local.
+        """
         networks: dict[str, list[str]] = {}
         for route in node.local_routes():
             if route.family == family:
                 networks.setdefault(route.interface, []).append(route.address)
+        for prefix in routing.local_networks() if routing else ():
+            networks.setdefault(prefix.interfaces[0], []).append(prefix.network)
         return cls.of(family, networks or {"": [text for text in more if family_of(text) == family]},
                       [one.address for one in node.local_routes(broadcast=True) if one.family == family])
 

@@ -10,7 +10,11 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route, table_name
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
+    LOCAL_TABLE,
+    Route,
+    table_name,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import Network
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
@@ -42,10 +46,10 @@ RECEIVED = ("local", "broadcast", "anycast", "multicast")
 UNICAST = "unicast"
 #: The result if no table has a route.
 NO_ROUTE = Route(0, "", "none")
-_LOCAL_TABLE, MAIN_TABLE = 255, 254
+MAIN_TABLE = 254
 #: For a kernel without routing rules.
 _DEFAULT_RULES: list[dict[str, Any]] = [{"priority": 0, "action": "lookup", "table": table, "not": False, "others": ()}
-                                        for table in (_LOCAL_TABLE, MAIN_TABLE)]
+                                        for table in (LOCAL_TABLE, MAIN_TABLE)]
 
 
 class _Table:
@@ -186,6 +190,12 @@ class Routing:
         way = f"via {route.gateway}" if route.gateway else f"dev {', '.join(route.interfaces)}"
         return (f"a routing rule (ip rule) selects the route `{route.network} {way} table {table_name(route.table)}` "
                 "for pods, instead of their route in the main table")
+
+    def local_networks(self) -> list[Route]:
+        """Return the routes that make a whole network local, such as ``ip route add local 192.0.2.0/24 dev lo``."""
+        host = "/128" if self.family == IPV6 else "/32"
+        return [route for route in self.routes if (route.table, route.type) == (LOCAL_TABLE, "local")
+                and route.interfaces and not route.network.endswith(host)]
 
     def networks(self, interface: str) -> list[str]:
         """Return the addresses of an interface with their prefix lengths, except link-local ones."""
