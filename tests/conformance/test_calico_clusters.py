@@ -57,7 +57,7 @@ def _contradiction(state, probe, answer):
     codes = {finding.code for finding in answer.findings}
     if state == "o13-mtu-mismatch" and "node2" in {visit.node for path in answer.paths for visit in path.visits}:
         # The question has no size, so the probes with small and with large replies get the same answer.
-        is_named = any("MTU" in finding.evidence for finding in answer.findings)
+        is_named = "large packets are lost" in answer.summary and "MTU" in answer.details[0][1]
         return "" if answer.word == "partly" and is_named else "large packets are lost because of the MTU"
     if answer.word != ("yes" if probe["answered"] else "no"):
         return f"{probe['answered']} of {probe['sent']} connections were answered"

@@ -15,9 +15,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause impo
     WORKS,
     Cause,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.coverage import LARGE_PACKETS
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE, Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, DROP, REJECT
+from ansible_collections.metal.nodenet.plugins.plugin_utils.across.mtu import LARGE_PACKETS_LOST
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path, Problem, describe_step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probe_answer import Proof
@@ -57,9 +59,11 @@ def answer_of(follower: Follower, probes: Probes | None = None) -> Answer:
     question, paths, remarks = follower.question, _without_advice(follower.paths), follower.remarks
     word, summary = _summary(paths)
     details = list(_translation(paths)) if word == YES else []
-    if word == YES and any(finding.severity == BROKEN for finding in remarks):
+    broken = {finding.code for finding in remarks if finding.severity == BROKEN}
+    if word == YES and broken:
         word, details = PARTLY, []
-        summary = f"Not always. New connections reach {_some(path.endpoint for path in paths)}, but others fail."
+        rest = "their large packets are lost" if LARGE_PACKETS_LOST.name in broken else "others fail"
+        summary = f"Not always. New connections reach {_some(path.endpoint for path in paths)}, but {rest}."
     proof = Proof(question, paths, probes) if probes else None
     tests = list(proof.lines({YES: True, NO: False}.get(word))) if proof else []
     if proof and word == YES:
@@ -71,7 +75,8 @@ def answer_of(follower: Follower, probes: Probes | None = None) -> Answer:
         findings.setdefault(cause.finding([question.destination.name]), set()).add(node)
     notes = {**follower.notes, **{f"{finding.evidence} ({finding.code})": nodes for finding, nodes in remarks.items()
                                   if finding.severity == NOTE}}
-    unchecked = _unchecked(paths, proof.proved if proof else ())
+    unchecked = _unchecked(paths, [*(proof.proved if proof else ()),
+                                   *([LARGE_PACKETS] if LARGE_PACKETS_LOST.name in broken else ())])
     if word == YES and unchecked:
         details.insert(0, ("Not checked", "; ".join(unchecked)))
     return Answer(
@@ -162,7 +167,7 @@ def _causes(causes: Mapping[Cause, Collection[str]]) -> Iterator[Line]:
 
 
 def _remarks(remarks: Mapping[Finding, Collection[str]]) -> Iterator[Line]:
-    for finding, nodes in remarks.items():
+    for finding, nodes in sorted(remarks.items(), key=lambda remark: remark[0].severity != BROKEN):
         if finding.severity != NOTE:
             yield "Cause" if finding.severity == BROKEN else "Warning", _on_nodes(
                 nodes, f"{finding.evidence} ({finding.code})")
