@@ -108,7 +108,7 @@ class ActionModule(ActionBase):
         for message in (*(overlaps if options["overlaps"] == "warn" else ()), *guards.notes):
             display.warning(message)
         notes: list[str] = []
-        if options["workloads"] and calico and listings and not self._has_kinds:
+        if calico and self._reads_workloads(options):
             items = [*items, *read_workloads(options["api"], {BLOCKS.kind: BLOCKS}, notes)]
         reduced = reduce_objects(items)
         snapshot = folder.write(compress(source, with_markers(reduced, read)))
@@ -130,14 +130,17 @@ class ActionModule(ActionBase):
         """Keep the selected Services, and all Pods, Namespaces and policies, for this run."""
         objects = [*(item for item in items if item["kind"] != "Service"),
                    *(item for item in selected if item["kind"] == "Service")]
-        if options.get("api") is not None:
+        if self._reads_workloads(options):
             resources = {kind: resource for kind, resource in WORKLOAD_RESOURCES.items()
-                         if (kind not in CALICO_RESOURCES or has_calico(items))
-                         and (not self._has_kinds or kind in options["api"]["kinds"])}
+                         if kind not in CALICO_RESOURCES or has_calico(items)}
             objects = [*(item for item in objects if item["kind"] != "Pod"),
                        *read_workloads(options["api"], resources, notes)]
         with file_errors("workloads"):
             return store_workloads(C.DEFAULT_LOCAL_TMP, objects, notes)
+
+    def _reads_workloads(self, options: dict[str, Any]) -> bool:
+        api = options.get("api")
+        return options["workloads"] and api is not None and (not self._has_kinds or "Pod" in api["kinds"])
 
     @property
     def _has_kinds(self) -> bool:

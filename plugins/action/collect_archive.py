@@ -13,6 +13,7 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
 from ansible_collections.metal.nodenet.plugins.modules.collect_archive import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.collect import objects_to_collect, write_archive
@@ -43,8 +44,11 @@ class ActionModule(ActionBase):
         try:
             names = read_pod_names(beside_snapshot(snapshot["path"]), snapshot["sha256"])
             with file_errors("snapshot"):
-                others = stored_objects(snapshot["workloads"])[0] if snapshot.get("workloads") else (
-                    self._pods(options["cluster"]))
+                others, notes = stored_objects(snapshot["workloads"]) if snapshot.get("workloads") else ([], [])
+            # The option kinds may have kept the audit from reading them. A file has been read completely.
+            is_read = snapshot.get("workloads") and options["cluster"].get("api") is None
+            if not is_read and not notes and "Pod" not in kinds_read(others):
+                others += self._pods(options["cluster"])
             objects = objects_to_collect(load_items(snapshot["path"]), names, others)
             with file_errors("dest"):
                 missing = write_archive(path, objects, options["hosts"])

@@ -159,7 +159,8 @@ options:
     description:
       - Also keep the Pods, Namespaces, network policies and Calico's HostEndpoints for M(metal.nodenet.node_audit),
         until Ansible ends. They are not part of the snapshot. Commands, variables and messages of Pods are not kept.
-      - A kind that cannot be read is not checked, and is no error. With O(api.kinds), only V(Pod) can be read.
+      - A kind that cannot be read is not checked, and is no error. If you set O(api.kinds), they are read only
+        if it contains V(Pod).
     type: bool
     default: false
   audit:
