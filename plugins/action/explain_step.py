@@ -15,7 +15,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RUN_FAILED
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE_REQUEST, pack
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
@@ -31,7 +31,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.api import read_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import Names, parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.nodes import proxy_params
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.nodes import proxy_params, state_request
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.page import render_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probes import Probes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.progress import Progress
@@ -109,7 +109,7 @@ class ActionModule(ActionBase):
         return load_cluster(find_on_controller(self, name, value)) if name == "file" else value, []
 
     def _read(self, progress: Progress, node: str) -> dict[str, Any]:
-        result = self._run_on_node("node_audit", request=pack(STATE_REQUEST))
+        result = self._run_on_node("node_audit", request=pack(state_request(progress.follower.question)))
         if result.get("failed"):
             reason = one_line(error_of(result))
             progress.responses[node] = Cause(NODE_UNREACHABLE if result.get("unreachable") else RUN_FAILED,

@@ -44,6 +44,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file im
     slice_stats,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_markdown import format_audit_markdown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.cluster_findings import with_cluster_findings
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.earlier_files import (
     PLAN_REPORT,
     READINESS_REPORT,
@@ -120,6 +121,7 @@ class ActionModule(ActionBase):
                 return _report_readiness(read_readiness(results, hosts, errors), _about(snapshot), dest)
             if arguments["audit"]:
                 audit = read_audit(results, hosts, errors, datetime.now(timezone.utc))
+                audit = with_cluster_findings(audit, snapshot)
                 if snapshot.get("survey"):
                     audit = with_measurements(audit, SurveyFiles(snapshot["survey"]).summaries())
                 return _report_audit(audit, arguments, _about(snapshot), dest, results)

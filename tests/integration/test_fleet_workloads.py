@@ -11,7 +11,7 @@ import tarfile
 
 import pytest
 from support.builders import endpoint, endpoint_slice, service
-from support.cluster_api import TOKEN, api_server
+from support.cluster_api import PATHS, TOKEN, api_server
 from support.fleet import Fleet
 from support.tunnel_cluster import HOST_GW, tunnel_cluster
 from support.workloads import SECRET, pod
@@ -46,6 +46,10 @@ def site(tmp_path):
 @pytest.fixture
 def api(site):
     with api_server({}) as server:
+        # explain asks for the objects of one namespace.
+        server.paths = {**PATHS, **{"/namespaces/default/".join(path.rsplit("/", 1)): kind
+                                    for path, kind in PATHS.items()}}
+        server.paths["/api/v1/namespaces/kube-system/configmaps"] = "v1", "ConfigMap"
         server.put(*site.items)
         yield server
 

@@ -49,6 +49,10 @@ class Forbidden(Exception):
     """The user has no permission to list a kind."""
 
 
+class NotServed(ClusterFileError):
+    """The server does not know a kind that every cluster has."""
+
+
 def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[str],
              listings: dict[str, Listing] | None = None, needs_pods: Callable[[list[Any]], bool] | None = None,
              **connection: Any) -> tuple[str, list[Any]]:
@@ -108,7 +112,7 @@ def list_resource(server: str, pager: Pager, resource: Resource,
         if error.status != 404:
             raise ClusterFileError(f"api: {server}: {error}") from None
     if resource.kind in _REQUIRED:
-        raise ClusterFileError(f"api: {server} does not serve {resource.kind} at {' or '.join(resource.paths)} (404)")
+        raise NotServed(f"api: {server} does not serve {resource.kind} at {' or '.join(resource.paths)} (404)")
     return Listing([])
 
 

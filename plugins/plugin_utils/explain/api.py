@@ -82,6 +82,8 @@ class _Reader:
             self.markers.append(read_marker(POD, time.time()))
         except Forbidden:
             self.notes.append(_NO_PODS)
+        except ClusterFileError as error:
+            self.notes.append(f"The pods of the Service are not checked: {error}")
 
 
 def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[str]]:

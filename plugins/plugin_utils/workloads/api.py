@@ -12,7 +12,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import Pager, Resource
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, list_resource
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, NotServed, list_resource
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import reduce_workload
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import read_marker
@@ -31,6 +31,8 @@ def read_workloads(api: Mapping[str, Any], resources: Mapping[str, Resource], no
                 items += [*listing.items, read_marker(kind, start)] if listing.path else ()
             except Forbidden:
                 forbidden[resource.paths[0].rpartition("/")[2]] = None
+            except NotServed:
+                continue
             except ClusterFileError as error:
                 notes.append(f"objects of the kind {kind} are not checked: {error}")
                 transport.close()
