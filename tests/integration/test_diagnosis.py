@@ -89,7 +89,8 @@ class Site:
         state = CapturedState(json.loads(json.dumps(captured)))
         assert comparison.diagnose(state, RunResult(), changing) == found
         for finding in (finding for finding in found if not finding.evidence.startswith((*NOT_EXPLAINED,))):
-            answers = (self.explain(state, (*finding.subject, FAR)[0], *client) for client in CLIENTS)
+            answers = (self.explain(state, name, *client) for name in finding.subject[:2] or [FAR]
+                       for client in CLIENTS)
             answer = next((answer for answer in answers if finding.code in codes_of(answer, "node-1")), None)
             assert answer, f"explain does not report {finding}"
             assert finding.code in HARMLESS or blames_first_node(answer), answer.details
@@ -249,7 +250,7 @@ def test_what_may_be_intended_is_only_noted(site, change, codes):
     ("ip link add eth1 up type veth peer name far1; ip link set far1 up;"
      "ip addr add 198.51.100.1/30 dev eth1; ip route add 192.0.2.50 dev eth1;"
      "sysctl net.ipv4.conf.eth0.rp_filter=1 net.ipv4.conf.all.rp_filter=0", "asymmetric-route"),
-    ("ip link add vx up type vxlan id 1 dstport 8472; ip addr add 10.244.0.0/32 dev vx;"
+    ("ip link add vx up type vxlan id 1 remote 192.0.2.99 dstport 8472; ip addr add 10.244.0.0/32 dev vx;"
      "ip route replace 10.245.0.0/16 via 10.245.0.0 dev vx onlink; iptables -A INPUT -p udp --dport 8472 -j DROP",
      "blocked"),
 ])

@@ -310,10 +310,47 @@ def test_two_nodes_with_the_same_address(start):
     Seen(cluster).check("node1", "wrong-node-address", "10.0.2.15", also=[("node2", "wrong-node-address")])
 
 
+def test_wireguard_as_far_as_it_is_visible(start):
+    """A bridge stands for the device, because a kernel need not have WireGuard."""
+    def as_wireguard(captures):
+        for links in (capture["facts"]["network"]["links"] for capture in captures.values()):
+            if "flannel-wg" in links:
+                links["flannel-wg"][0] = "wireguard"
+
+    cluster = start()
+    for name in cluster.nodes:
+        object_of(cluster, "Node", name)["metadata"]["annotations"][FLANNEL_KEY + "backend-type"] = "wireguard"
+    everywhere(cluster, "ip link del flannel.1; ip link add flannel-wg up type bridge; ip link add port up master "
+                        "flannel-wg type veth peer name far; ip link set far up; ip addr add 10.244.@.0/32 dev "
+                        "flannel-wg; ip route add 10.244.0.0/16 dev flannel-wg")
+    seen = Seen(cluster, edit=as_wireguard)
+    assert seen.alarms == {}
+    assert "the keys and peers of WireGuard" in seen.explain().unchecked
+    cluster.run("node1", "ip link del flannel-wg")
+    Seen(cluster, edit=as_wireguard).check("node1", "tunnel-missing", "flannel-wg.*WireGuard")
+
+
+def test_many_peers_share_one_finding_and_a_small_summary(start):
+    cluster, sizes = start(), []
+    for numbers in (range(4, 40), range(40, 240)):
+        for n in numbers:
+            cluster.items += [{**kubernetes_node(f"peer{n:03}"), "spec": {"podCIDRs": [f"10.244.{n}.0/24"]}},
+                              endpoint_slice(endpoint(f"10.244.{n}.10", node=f"peer{n:03}"), name=f"more{n}",
+                                             service_name="web2")]
+        assert cluster.nodes["node1"].module(cluster=str(cluster.write_items()), node_name="node1",
+                                             detect_local={"cidrs": ["10.244.0.0/16"]})["changed"]
+        report = Seen(cluster, only=["node1"]).report
+        [finding] = [finding for finding in report.hosts["node1"].findings if finding.severity == "broken"]
+        assert finding.evidence.endswith(f"peer005, peer006, peer007 and {numbers[-1] - 7} more")
+        sizes.append(len(json.dumps(report.summaries)))
+    assert sizes[0] == sizes[1]
+
+
 def test_verify_compares_the_nodes_and_merges_its_slices(start, tmp_path):
     cluster = start()
     cluster.run("node1", "ip link set eth0 mtu 1400")
-    fleet = Fleet(tmp_path, cluster.nodes, nodenet_cluster_file=str(cluster.cluster_file))
+    fleet = Fleet(tmp_path, cluster.nodes, nodenet_cluster_file=str(cluster.cluster_file),
+                  node_name="{{ inventory_hostname }}", kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]})
     for name, hosts in (("first", "node1"), ("second", "node2,node3")):
         fleet.playbook("verify", "--limit", hosts, nodenet_dir=str(tmp_path / name)).ok()
     reports = [str(tmp_path / name / "verify.json") for name in ("first", "second")]

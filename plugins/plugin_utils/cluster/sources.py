@@ -43,6 +43,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import 
     parse_documents,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import title
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.version_3 import as_version_3
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import BLOCKS, WORKLOAD_RESOURCES, kind_of
 
 #: Other programs have kinds with the same names, such as the Nodes of Longhorn.
@@ -188,7 +189,8 @@ def _merge(found: Iterable[tuple[str, Any]]) -> Iterator[Any]:
         if not kind_of(item) and (
                 identity[1] not in _API_GROUPS or (identity[0] and group not in _API_GROUPS[identity[1]])):
             continue
-        content = reduce_items([item])
+        # The later fields are for the diagnosis. No rule depends on them, and some change often.
+        content = as_version_3(reduce_items([item]))
         first_path, first_content = seen.setdefault(identity, (path, content))
         if first_path == path:
             yield item

@@ -20,6 +20,7 @@ from support.fleet import TOP, cluster
     ("Service", "metadata", {"name": "web0", "labels": {"version": "2"}}, []),
     ("Service", "metadata", {"name": "api"}, ["Service default/api is new", "Service default/web0 was deleted"]),
     ("EndpointSlice", "ports", [{"name": "http", "port": 9}], ["Service default/web0:http: targetPort was 8080, is 9"]),
+    ("IPPool", "spec", {"cidr": "10.244.0.0/16", "natOutgoing": True, "vxlanMode": "Always"}, []),
     ("IPPool", "spec", {"cidr": "10.244.0.0/16"}, ["IPPool pods: spec.natOutgoing was true, is not set"])])
 def test_changed_objects_are_named(kind, key, value, expected):
     old = cluster(["10.244.1.5"])["items"]
