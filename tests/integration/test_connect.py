@@ -184,6 +184,12 @@ def test_lost_echo_requests_that_are_no_outage(cluster, node, command, note):
     assert (result.alarms, note in result.text) == (set(), True), result.text
 
 
+def test_another_pair_tests_large_packets_if_the_first_gets_no_echo(cluster):
+    cluster.run("node2", "iptables -I FORWARD -s 10.244.1.20 -p icmp -j DROP")
+    measured = Result(cluster).of("node1", "node2")
+    assert (measured.source, measured.large) == ("10.244.1.10", "works")
+
+
 @pytest.mark.parametrize(("code", "alarm", "text"), [
     (None, "dns-silent", "the pods of the DNS do not answer their own nodes"), (2, "connection-doubtful", "SERVFAIL")])
 def test_a_dns_that_is_ready_but_does_not_work(cluster, code, alarm, text):
@@ -344,6 +350,13 @@ def test_explain_finds_large_replies_that_vanish(cluster):
     cluster.run("node2", "iptables -F OUTPUT")
     answer, text = explain(cluster, "default/web2")
     assert ("vanish" in text, "1450 bytes pass in both directions" in text) == (False, True), text
+
+
+def test_explain_has_no_yes_if_the_endpoint_cannot_test_a_way_back_that_needs_icmp(cluster):
+    cluster.set_pod_mtu(1500)
+    question = look_up(parse_names("10.244.1.20", "default/web2"), cluster.items)
+    answer = explain_with_packets(question, cluster.nodes, without_pods=["node2"])
+    assert (answer.word, "the path's MTU is 1450" in " ".join(format_answer(answer, 1000))) == ("unknown", True)
 
 
 def _inventory(cluster, **variables):

@@ -36,14 +36,15 @@ def survey(items, nodes, pods=(), before_round=lambda number: None):
     return {name: {"node": name, **summary} for name, summary in running.summaries().items()}, rounds
 
 
-def explain_with_packets(question, nodes, seconds=SECONDS):
-    """Return the answer of explain with ``nodenet_connect``."""
+def explain_with_packets(question, nodes, seconds=SECONDS, without_pods=()):
+    """Return the answer of explain with ``nodenet_connect``. ``without_pods``: nodes on which nothing is sent."""
     probes = Probes.of(question)
     probes.seconds = seconds
 
     def state_of(name):
         state = read_state(nodes[name])
-        probes.on_node(question, name, lambda request: run_request(nodes[name], request))
+        if name not in without_pods:
+            probes.on_node(question, name, lambda request: run_request(nodes[name], request))
         return state
 
     return answer_of(follow(question, state_of), probes)

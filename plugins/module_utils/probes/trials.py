@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import 
     ECHO,
     INTERCEPTED,
     LOST,
+    NO_ECHO,
     OPEN,
     PASSES,
     Attempt,
@@ -90,6 +91,7 @@ def _run_predicted(pods: Sequence[Source], predictor: Predictor, seconds: float,
     predictions: list[Prediction] = []
     untried: list[tuple[Source, Connection]] = []
     behind_proxies = set()
+    without_echo: TrialResult | None = None
     for source, connection in islice(_pairs(pods, trial.connections), _MOST_TRACED):
         if source in behind_proxies or not source.is_used_for(connection):
             continue
@@ -100,11 +102,17 @@ def _run_predicted(pods: Sequence[Source], predictor: Predictor, seconds: float,
         elif len(attempts) < MOST_ATTEMPTS and (tried := _attempt_from(source, connection, seconds)):
             attempts.append(tried)
             if tried.outcome in ARRIVED:
-                return TrialResult(attempts, [prediction], _sizes(source, tried, seconds) if trial.with_sizes else None)
+                sizes = _sizes(source, tried, seconds) if trial.with_sizes else None
+                if not sizes or sizes.outcome != NO_ECHO:
+                    return TrialResult([tried], [prediction], sizes)
+                # A policy that names ports also denies ICMP, but perhaps not for the next pair.
+                without_echo = without_echo or TrialResult([tried], [prediction], sizes)
             if tried.outcome == INTERCEPTED:
                 behind_proxies.add(source)
         if sum(prediction.outcome in (PASSES, OPEN) for prediction in predictions) >= _MOST_ALTERNATIVES:
             break
+    if without_echo:
+        return without_echo
     # What a firewall is expected to stop is tried once, to have a measurement beside the prediction.
     if untried and not attempts and (tried := _attempt_from(*untried[0], seconds)):
         attempts.append(tried)
