@@ -232,6 +232,18 @@ def test_a_set_that_lacks_a_local_pod_is_found(recorded):
     assert "set-lacks-pod" in cluster.explain("shop/web-1", "10.244.1.20:8080")[1]
 
 
+def test_a_set_without_the_dns_pod_is_not_blamed_on_the_policy(recorded):
+    cluster = recorded("o01-egress-without-dns")
+    cluster.item("NetworkPolicy", "default-deny-egress")["spec"]["egress"] = [{"to": [{
+        "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "kube-system"}},
+        "podSelector": {"matchLabels": {"k8s-app": "kube-dns"}}}]}]
+    for file in ("node1.ipset-save", "node1.iptables-save"):
+        cluster.replace(file, "c3H4Xqd6lmdLKxkqMKmtOl_", "TwSPtm330ezw8L_TsjzvdD8")
+    assert list(cluster.alarms("node1")) == ["set-lacks-pod"]
+    assert {"set-lacks-pod", "dns-denied", "network-policy"} & set(cluster.explain("shop/cart-1", DNS)[1]) == {
+        "set-lacks-pod"}
+
+
 def test_a_policy_that_has_changed_since_it_was_read_raises_no_alarm(recorded):
     cluster = recorded("healthy")
     cluster.item("NetworkPolicy", "db-from-api")["spec"]["ingress"][0]["from"][0]["podSelector"] = {}

@@ -89,8 +89,8 @@ class Workloads(NamedTuple):
     age: float = 0
     #: Empty for the whole cluster.
     node: str = ""
-    #: For a node, the selectors of the Services in the namespaces of its policies, by ``namespace/name``. They tell
-    #: some labels of the pods on other nodes.
+    #: For a node, the selectors of the Services in its namespaces with policies and in kube-system, by
+    #: ``namespace/name``. They tell some labels of the pods on other nodes.
     selectors: Mapping[str, Mapping[str, str]] = {}
 
     @classmethod

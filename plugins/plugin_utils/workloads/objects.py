@@ -143,9 +143,10 @@ class ClusterWorkloads:
         """Return the pods and host endpoints of a node, the namespaces of the pods, and the policies for these."""
         cluster, pods = self.all, self.pods_by_node.get(node, [])
         names = sorted({pod.namespace for pod in pods})
+        with_policies = [name for name in names if self._policies_by_namespace.keys() & {name, ""}]
         return cluster._replace(
             node=node, pods=pods,
-            selectors={title: selector for name in names if name in self._policies_by_namespace
+            selectors={title: selector for name in ([*with_policies, "kube-system"] if with_policies else ())
                        for title, selector in self._selectors_by_namespace.get(name, {}).items()},
             namespaces={name: cluster.namespaces[name] for name in names if name in cluster.namespaces},
             policies=[policy for name in ("", *names) for policy in self._policies_by_namespace.get(name, ())],

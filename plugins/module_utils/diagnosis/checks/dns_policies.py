@@ -14,6 +14,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.cluster_dns import DNS_DOWN
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.felix_chains import UPLINK, forward_drop
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.policy_sets import (
+    SET_LACKS_POD,
+    lacking_set,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import Client
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
@@ -172,7 +176,7 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
     port = hop.intent.port
     if port and port.is_cluster_dns and hop.source_node and not hop.exchange.works:
         cause = judge(hop.exchange, hop.intent)
-        if cause and cause.code == NETWORK_POLICY:
+        if cause and cause.code == NETWORK_POLICY and not lacking_set(hop):
             all_pods = "no pod" if _denies_all_pods(hop.view, hop.exchange) else ""
             yield _cause(denial_of(hop.view, hop.exchange), all_pods)
 
@@ -182,4 +186,5 @@ def _has_policies(view: NodeView) -> bool:
                if not name.startswith(("nat", "kube-proxy")) for chain in model.chains)
 
 
-CHECK = Check("policies for the DNS", of_family=_of_family, of_hop=_of_hop, applies=_has_policies)
+CHECK = Check("policies for the DNS", of_family=_of_family, of_hop=_of_hop, applies=_has_policies,
+              replaced_by=[SET_LACKS_POD])

@@ -100,10 +100,8 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
                     yield policy_set.lacks("a pod").finding([address, *sorted(ports)])
 
 
-def _of_hop(hop: Hop) -> Iterator[Cause]:
-    cause = None if hop.exchange.works else judge(hop.exchange, hop.intent)
-    if cause is None or cause.code != NETWORK_POLICY or cause.in_reply or hop.exchange.request.branch.assumptions:
-        return
+def lacking_set(hop: Hop) -> Cause | None:
+    """Return a cause if a connection that the policies deny would pass with a complete set."""
     view, packets = hop.view, hop.exchange.last.branch.packets
     is_ingress = denial_of(view, hop.exchange).direction == INGRESS
     pod = hop.source_pod if is_ingress else hop.destination_pod
@@ -113,9 +111,18 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
         for policy_set in _sets(view):
             if not policy_set.has(address) and policy_set.peer.selects(labels, True) and any(
                     way.works for way in connect(_with_member(view, policy_set, address), Branch(hop.sent), False)):
-                yield policy_set.lacks(f"the pod {pod.title} at {address}")._replace(step=cause.step)
-                return
-    if is_ingress and (remark := _about_source(hop, address)):
+                return policy_set.lacks(f"the pod {pod.title} at {address}")._replace(step=hop.exchange.deciding_step)
+    return None
+
+
+def _of_hop(hop: Hop) -> Iterator[Cause]:
+    cause = None if hop.exchange.works else judge(hop.exchange, hop.intent)
+    if cause is None or cause.code != NETWORK_POLICY or cause.in_reply or hop.exchange.request.branch.assumptions:
+        return
+    if lacking := lacking_set(hop):
+        yield lacking
+    elif denial_of(hop.view, hop.exchange).direction == INGRESS and (
+            remark := _about_source(hop, address_in(hop.view, hop.exchange.last.branch.packets.source))):
         yield cause._replace(text=cause.text + remark)
 
 
