@@ -14,7 +14,7 @@
 #   service            another name for destination
 #   nodenet_frontend   for a Service: cluster_ip, node_port, load_balancer, external_ip, or the address of one of them
 #   nodenet_via        the node whose node port is used, or at which packets from outside arrive
-#   nodenet_connect    whether to open one real connection from the source's network namespace (default false)
+#   nodenet_connect    whether to also try each endpoint and full-sized packets from the source (default false)
 #   nodenet_max_nodes  how many nodes are read at most (default 10)
 #   nodenet_saves      saved states of the nodes, as in verify.yml. No node is accessed
 - name: Explain a connection

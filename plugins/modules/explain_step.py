@@ -55,7 +55,7 @@ options:
     description: A directory on the controller with the saved rules of nodes. No node is accessed.
     type: path
   connect:
-    description: Whether to open one real connection with M(metal.nodenet.connection_probe).
+    description: Whether to check the answer with real packets, sent by M(metal.nodenet.connection_probe).
     type: bool
     default: false
   max_nodes:
@@ -102,11 +102,11 @@ unread:
   type: list
   elements: dict
 answer:
-  description: Whether the nodes let the connection pass. One of V(yes), V(no), V(partly) and V(unknown).
+  description: Whether the connection works. One of V(yes), V(no), V(partly) and V(unknown).
   returned: without O(read), if RV(unread) is empty
   type: str
 reachable:
-  description: Whether the answer is V(yes), and no real connection has failed.
+  description: Whether the answer is V(yes).
   returned: without O(read), if RV(unread) is empty
   type: bool
 not_checked:
