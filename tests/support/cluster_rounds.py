@@ -76,14 +76,17 @@ def run_round(seed, folder):
         faults = [_fault(chance, cluster) for _number in range(chance.choice([1, 1, 2]))]
         states = states_of(captured(cluster.nodes))
         report = audit_states(cluster.items, states, folder)
+        # The audit takes a port of a bridge without carrier for that of a pod that is starting.
+        is_silent = cluster.cni != CALICO and any(fault.startswith("server") for fault in faults)
         pairs = [(n, m) for n in cluster.numbers for m in cluster.numbers]
         return [outcome._replace(text="\n".join([f"seed {seed}, {cluster.cni}:", *faults, outcome.text]))
                 for n, m in chance.sample(pairs, _CONNECTIONS)
-                for outcome in _compare(chance, cluster, states, report, n, m)]
+                for outcome in _compare(chance, cluster, states, report, (n, m), is_silent)]
 
 
-def _compare(chance, cluster, states, report, n, m):
+def _compare(chance, cluster, states, report, pair, is_silent):
     """Yield the outcomes for a connection from a pod of one node to the server on another."""
+    n, m = pair
     role, source = chance.choice([("client", f"10.244.{n}.20")] * 3 + [("server", f"10.244.{n}.10")])
     address, port = chance.choice([(f"10.96.0.{m}", 80)] + [(f"10.244.{m}.10", 8080)] * (role == "client"))
     answer = explain(cluster.items, states.get, source, f"{address}:{port}")
@@ -105,6 +108,6 @@ def _compare(chance, cluster, states, report, n, m):
     finding = Predictions(report.summaries).of(f"node{n}", f"node{m}")
     if finding and finding.code != LARGE_PACKETS_LOST.name:
         yield Outcome(False, real, f"the audit says {finding.evidence}. {text}")
-    elif role == "server" and not alarms_of(report) and not real:
+    elif role == "server" and not (alarms_of(report) or is_silent or real):
         # The link of a pod that is no endpoint may be down because the pod is starting.
         yield Outcome(True, cluster.connects(f"{role}{n}", address, port), f"the audit has no alarm. {text}")

@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import (
     MOST,
     PEER_FAULTS,
+    POD_NETWORK_RISK,
     SIZES,
     TUNNEL_ENDS,
     Fault,
@@ -91,11 +92,22 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
     own = ways_of(hop.view)
     ways = list(own.of_hop(hop))
     yield from (way.cause._replace(in_reply=in_reply) for way, in_reply in ways if way.cause)
+    yield from _detours(own, hop, ways)
     if any(way.tunnel or way.route.gateway for way, _in_reply in ways):
         yield from own.address_causes
     if lacking := _lacking(hop.view, [way for way, _in_reply in ways]):
         yield Cause(NOT_DIAGNOSED, f"the way through the tunnel is unknown without the node's {lacking}",
                     outcome=UNKNOWN, fix="Save the output of `ip -j neigh` and `bridge -j fdb`, too")
+
+
+def _detours(own: Ways, hop: Hop, ways: Sequence[tuple[Way, bool]]) -> Iterator[Cause]:
+    """Yield a cause if packets go to another node than the one on the traced path."""
+    for way, in_reply in ways:
+        traced, actual = hop.sender.node if in_reply and hop.sender else hop.next_node, own.next_nodes(way)
+        if traced and actual and traced not in actual and not way.cause:
+            text = (f"{'replies' if in_reply else 'requests'} go to {min(actual)}, not to {traced}. A node that sees "
+                    "only one direction of a connection can drop it")
+            yield Cause(POD_NETWORK_RISK, text, outcome=UNKNOWN, in_reply=in_reply)
 
 
 def _coverage(hop: Hop) -> dict[str, bool]:

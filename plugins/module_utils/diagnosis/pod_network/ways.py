@@ -136,6 +136,10 @@ class Ways(OwnNetwork):
         bits = (128 if view.family == IPV6 else 32) - pool.block_size
         return f"{view.rules.address_text(way.address >> bits << bits)}/{pool.block_size}"
 
+    def next_nodes(self, way: Way) -> set[str]:
+        """Return the Nodes that have the address to which the packets of a way go first; none if it is a router's."""
+        return self._owners.get(way.outer if way.tunnel else way.route.gateway, set())
+
     def outer_route(self, way: Way) -> Route | None:
         """Return the route of a tunnel's outer packets; None if it is unknown."""
         if not way.outer or (":" in way.outer) != (self.view.family == IPV6):
@@ -229,6 +233,12 @@ class Ways(OwnNetwork):
             code, text = NO_ROUTE, "whose route leads into the tunnel again"
         elif route and route.interfaces and all(self.links[name].is_down for name in route.interfaces):
             return self._down(way, route.interfaces[0], f"carries the tunnel {way.link}")
+        elif way.receiver != way.peer and link.kind == VXLAN and contains(
+                self.view.addresses(self.networks_of(way.peer)), way.address):
+            # That node can pass them on, but drops them as invalid unless the replies come the same way.
+            return way._replace(cause=Cause(POD_NETWORK_RISK, (
+                f"the route to {self._pods(way)} leads through the tunnel {way.link} to {way.receiver}"),
+                outcome=UNKNOWN))
         else:
             return way
         return way._replace(
