@@ -219,3 +219,13 @@ def test_the_random_port_of_masquerading_decides_only_if_many_ports_are_closed(c
         cluster.run("node1", f"iptables {rule} -j DROP")
         answer, text = _ask(cluster, POD, f"{CLIENT}:53/udp")
         assert answer.word == word, text
+
+
+@pytest.mark.slow
+def test_a_pod_with_ipv6(tmp_path):
+    with tunnel_cluster(tmp_path, FLANNEL, ipv6=True) as cluster:
+        assert cluster.connects("client1", "2001:db8:2::10", 8080)
+        assert _ask(cluster, "2001:db8:1::20", "[2001:db8:2::10]:8080")[0].word == "yes"
+        cluster.run("node2", "ip6tables-nft -I FORWARD -j REJECT")
+        assert not cluster.connects("client1", "2001:db8:2::10", 8080, BRIEFLY)
+        assert _ask(cluster, "2001:db8:1::20", "[2001:db8:2::10]:8080")[0].word == "no"
