@@ -3,9 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Measure the playbook verify beside one ping task: ``python tests/bench/verify.py [HOSTS ...]`` (as root).
 
-The cluster has Calico, 100 services, and a Node with a block for each host. All hosts share one network namespace, so
-this machine does the work of the controller and of all nodes. That namespace has a VXLAN tunnel with a route, a
-neighbour and an FDB entry for each host. Ansible runs as it does for users, with pipelining and 5 forks.
+The cluster has Calico, 100 services, and a Node, a block and a Pod for each host. All hosts share one network
+namespace, so this machine does the work of the controller and of all nodes. That namespace has a VXLAN tunnel with a
+route, a neighbour and an FDB entry for each host. Ansible runs as it does for users, with pipelining and 5 forks.
 """
 
 from __future__ import annotations
@@ -53,7 +53,8 @@ def main(*sizes):
                                   f"{cpu / size / ping:.2f}", f"{memory:.0f}"), flush=True)
             report = fleet.read(".nodenet/verify.json")
             assert report["counts"]["ok"] == size
-            assert "not-diagnosed" not in {found["code"] for found in report["findings"]}
+            skipped = [finding["evidence"] for finding in report["findings"] if finding["code"] == "not-diagnosed"]
+            assert not skipped, skipped
             assert all(report["summaries"][name]["tunnel ends"]["ipv4"][1] for name in hosts), "no tunnel was compared"
 
 
@@ -80,7 +81,9 @@ def _add_peers(one, hosts):
         item = kubernetes_node(name, addresses=[{"type": "ExternalIP", "address": public}], ready="True")
         item["metadata"]["annotations"] = {"projectcalico.org/IPv4Address": f"{public}/32"}
         items += [item, {**calico, "kind": "BlockAffinity", "metadata": {"name": name},
-                         "spec": {"node": name, "cidr": f"{block}/26", "state": "confirmed"}}]
+                         "spec": {"node": name, "cidr": f"{block}/26", "state": "confirmed"}},
+                  {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": "default"},
+                   "spec": {"nodeName": name}, "status": {"phase": "Running", "podIP": block}}]
     return items
 
 

@@ -189,6 +189,18 @@ def test_a_node_that_reaches_no_peer_is_the_only_broken_one(start, cni, script, 
     assert [bool(seen.predictions.of(source, "node3")) for source in ("node1", "node2")] == [False, True]
 
 
+@pytest.mark.parametrize("ready", ["True", "False"])
+def test_a_node_without_pods_needs_its_tunnel_once_it_is_ready(start, ready):
+    cluster = start()
+    cluster.items.remove(object_of(cluster, "EndpointSlice", "web3"))
+    object_of(cluster, "Node", "node3")["status"]["conditions"][0]["status"] = ready
+    cluster.nodes["node3"].module(cluster=str(cluster.write_items()), node_name="node3",
+                                  detect_local={"cidrs": ["10.244.0.0/16"]})
+    cluster.run("node3", "for link in cni0 flannel.1 vethserver3 vethclient3; do ip link del $link; done")
+    assert not cluster.connects("node3", "10.96.0.2", seconds=BRIEFLY)
+    assert Seen(cluster, only=["node3"]).alarms.keys() == ({("node3", "tunnel-missing")} if ready == "True" else set())
+
+
 def test_a_tunnel_that_all_nodes_lack(start):
     cluster = start(CALICO)
     everywhere(cluster, "ip link del vxlan.calico")
