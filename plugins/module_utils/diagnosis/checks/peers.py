@@ -38,8 +38,9 @@ _NAMED = 3
 
 def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
     own = ways_of(view)
-    if not (view.pod_routes or own.pods or own.local_endpoints):
-        # Its CNI has not started yet.
+    # flannel publishes its address only when it has made its device.
+    if not (view.pod_routes or own.pods or own.local_endpoints or (own.uses_flannel and own.published.is_ready)):
+        # The CNI has not started yet.
         return
     ways = own.to_all_peers
     reported: dict[Cause, list[Way]] = {}
