@@ -83,7 +83,8 @@ def _add_peers(one, hosts):
         items += [item, {**calico, "kind": "BlockAffinity", "metadata": {"name": name},
                          "spec": {"node": name, "cidr": f"{block}/26", "state": "confirmed"}},
                   {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": "default"},
-                   "spec": {"nodeName": name}, "status": {"phase": "Running", "podIP": block}}]
+                   "spec": {"nodeName": name, "containers": [{"name": "main"}]},
+                   "status": {"phase": "Running", "podIP": block}}]
     return items
 
 
