@@ -251,6 +251,8 @@ def test_missing_ipv6_routes_without_an_ipv6_service(start, has_endpoints):
     seen = Seen(cluster)
     seen.check("node1", "no-route", r"node2 \(2001:db8:2::/64\)", source="2001:db8:1::20",
                destination="[2001:db8:2::10]:8080")
+    if has_endpoints:
+        seen.check("node1", "no-route", "2001:db8:2::/64", source="2001:db8:1::20")
     assert seen.explain().word == "yes"
     # Without an endpoint, only the peer itself tells that it has pods.
     assert bool(Seen(cluster, only=["node1"]).alarms) == has_endpoints

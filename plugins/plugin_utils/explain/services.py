@@ -66,6 +66,13 @@ def to_service(lookup: Lookup, service: ProxyObject, asked: ServicePort | None =
     name, _number, protocol = (asked.key.port, 0, asked.key.protocol) if asked else _select_port(lookup, service)
     ports = sorted((port for ports in cluster.ports.values() for port in ports if port.key[2:] == (name, protocol)),
                    key=lambda port: port.cluster_ip != spec["clusterIP"])
+    if not (lookup.frontend or asked or any(lookup.source.can_use(family_at(port.cluster_ip)) for port in ports)):
+        for family in filter(lookup.source.can_use, FAMILIES):
+            if any(endpoint.ready for endpoint in cluster.endpoints[family].get(ports[0].key, ())):
+                lookup.notes.append(f"{ports[0].name} has no {family} cluster IP, so the source can use only the "
+                                    "addresses of its endpoints")
+                return _to_headless(lookup, service, slices)._replace(
+                    title=f"the {family} endpoints of {ports[0].name}")
     frontend = _select(lookup, ports[0].name, [
         frontend for port in ports for frontend in _frontends(lookup, cluster, port)])
     if lookup.via and lookup.source.node not in ("", lookup.via) and frontend.kind != NODE_PORT:
