@@ -179,6 +179,8 @@ STACKS = {
     "endpoint in a VRF": ({"wire0": _kind("vrf"), "eth1": {"master": "wire0"}}, "", OPEN),
     "VRF for management": ({"wire0": _kind("vrf"), "wire0-far": {"master": "wire0"}}, "", WORKS),
     "port of Open vSwitch": ({"wire0": _kind("openvswitch"), "eth0": {"master": "wire0"}}, "", OPEN),
+    "bridge with a dummy port": ({"eth0": _kind("bridge"), "wire0": _kind("dummy", master="eth0")}, "", WORKS),
+    "route into a dummy": ({"eth1": _kind("dummy")}, "", OPEN),
     "XDP": ({"eth0": {"xdp": {"mode": 2}}}, "", OPEN),
     "WireGuard": ({"eth1": _kind("wireguard")}, "", WORKS),
 }

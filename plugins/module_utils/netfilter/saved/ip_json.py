@@ -68,7 +68,7 @@ class Entry:
         for key in keys:
             if self.text(key, "any") != "any":
                 try:
-                    ipaddress.ip_address(self.text(key))
+                    ipaddress.ip_address(_without_zones(self.text(key)))
                 except ValueError:
                     raise self.invalid(key, "an IP address") from None
                 return self.text(key)
@@ -78,7 +78,7 @@ class Entry:
         """Return a network with its prefix length, which can be in a field of its own."""
         text = self.text(key, None) + (f"/{self.number(length_key)}" if length_key in self else "")
         try:
-            return f"{text.partition('/')[0]}/{ipaddress.ip_network(text, strict=False).prefixlen}"
+            return f"{text.partition('/')[0]}/{ipaddress.ip_network(_without_zones(text), strict=False).prefixlen}"
         except ValueError:
             raise self.invalid(key, "a network") from None
 
@@ -96,6 +96,13 @@ class Entry:
         if not isinstance(value, list):
             raise self.invalid(key, "a list")
         return [Entry(fields, f"{key} of {self._place}") for fields in value if fields != {}]
+
+
+def _without_zones(text: str) -> str:
+    """Raise ``ValueError`` for an address such as ``fe80::1%eth0``, which only Python accepts."""
+    if "%" in text:
+        raise ValueError(text)
+    return text
 
 
 def read_entries(text: str, skipped: list[int], convert: Callable[[Entry], _Value | None]) -> list[_Value] | None:

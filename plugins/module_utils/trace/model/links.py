@@ -66,7 +66,8 @@ class Links:
     def _doubt(self, name: str, link: Link) -> str:
         if link.others:
             return f"{link.others[0]} of {name}"
-        if link.kind not in _PLAIN:
+        # As a port, a dummy only keeps its bridge up.
+        if link.kind not in _PLAIN and not (link.kind == "dummy" and link.master):
             return f"the {link.kind} link {name}"
         if link.external:
             return f"the tunnel {name}, whose outer addresses are set by routes or programs,"
