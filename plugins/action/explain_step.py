@@ -57,6 +57,7 @@ class ActionModule(ActionBase):
         """Do the step and return the module's result."""
         super().run(tmp, task_vars)
         self._variables = task_vars or {}
+        self._drop_unrelated_variable()
         _result, arguments = self.validate_argument_spec(
             argument_spec=documented_arguments(explain_step.DOCUMENTATION), required_by={"read": "question"},
             mutually_exclusive=[("source", "question")], required_one_of=[("source", "question")])
@@ -75,6 +76,15 @@ class ActionModule(ActionBase):
             # Do not log the cause, which can contain secrets.
             raise AnsibleActionFail(replacing_options(_VARIABLES)(str(error))) from None
         return {"changed": False, **result}
+
+    def _drop_unrelated_variable(self) -> None:
+        """Let an extra variable win if ``destination`` and ``service`` differ. Inventories use both names, too."""
+        given, extra = self._task.args, Variables.of_task(self, self._variables).extra
+        if given.get("service") and given.get("destination") and given["service"] != given["destination"] and not (
+                "service" in extra and "destination" in extra):
+            used, unused = ("destination", "service") if "destination" in extra else ("service", "destination")
+            Display().warning(f"The variable {unused} is not used, because {used} is set")
+            del given[unused]
 
     def _start(self, options: dict[str, Any]) -> Progress:
         problem = ignored_pattern(Variables.of_task(self, self._variables), self._task)
