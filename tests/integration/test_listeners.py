@@ -162,7 +162,7 @@ def test_ipv6(site, address, codes):
     ("0.0.0.0", 8080, []), ("127.0.0.1", 8080, ["loopback-only"]), ("0.0.0.0", 3000, ["not-listening"])])
 def test_a_pod_in_the_network_of_the_node(site, address, port, codes):
     site.listen(address, port, host=site.node)
-    site.apply(pod("web", NODE, hostNetwork=True), address=NODE)
+    site.apply(pod("web", NODE, hostNetwork=True), pod("other", NODE, hostNetwork=True, ready=False), address=NODE)
     assert site.connects() == (not codes)
     assert [finding[0] for finding in site.audit()] == codes
     assert codes_of(site.explain(), "node1") & set(CODES) == set(codes)

@@ -118,7 +118,6 @@ def test_verify_names_each_fault_once_and_so_does_its_archive(faults):
             assert finding["code"] == code and " ".join(run.stdout.split()).count(text) == 1, run.text
             assert finding["severity"] == ("note" if name in ("typo", "unready") else "broken"), run.text
 
-    # An endpoint that has changed in the last seconds is left out.
     check(faults.playbook("verify", nodenet_recheck_delay=1))
     faults.playbook("collect", nodenet_recheck_delay=1).ok()
     archive = ".nodenet/collected.tar.gz"

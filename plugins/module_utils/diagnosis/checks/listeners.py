@@ -136,9 +136,9 @@ def _is_current(view: NodeView, port: ServicePort, target: _Target) -> bool:
     if POD not in view.workloads.kinds:
         # Without Pods, an address of the node can be that of any program, such as the API server.
         return not target.is_node
-    pods, uid = _pods(view, port, target), target.sockets.uid
-    return bool(pods) and all(pod.is_ready and not pod.is_terminating and (not uid or pod.uid in ("", uid))
-                              for pod in pods)
+    uid = target.sockets.uid
+    return any(pod.is_ready and not pod.is_terminating and (not uid or pod.uid in ("", uid))
+               for pod in _pods(view, port, target))
 
 
 def _obstacle(target: _Target) -> str:

@@ -69,7 +69,7 @@ def _read_pod(pids: dict[int, list[str]], deadline: float, namespace: int, addre
 
 
 def _listeners(most: int) -> list[Listener] | None:
-    listeners = set()
+    listeners: set[Listener] = set()
     try:
         with Netlink(_NETLINK_SOCK_DIAG) as kernel:
             for protocol, (number, state) in _PROTOCOLS.items():
