@@ -183,9 +183,9 @@ def _reached(hop: Hop) -> _Target | None:
     return _target(view, protocol, endpoint)
 
 
-def _is_certain(hop: Hop, target: _Target) -> bool:
+def _is_certain(pod: Pod | None, target: _Target) -> bool:
     """Return whether a missing listener is the answer."""
-    pod, sockets = hop.destination_pod, target.sockets
+    sockets = target.sockets
     if pod and sockets.uid and pod.uid not in ("", sockets.uid):
         return False
     if pod and pod.phase:
@@ -194,8 +194,13 @@ def _is_certain(hop: Hop, target: _Target) -> bool:
 
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:
-    target, pod = _reached(hop), hop.destination_pod
-    if target and not target.is_served and _is_certain(hop, target):
+    target = _reached(hop)
+    if not target or target.is_served:
+        return
+    # An EndpointSlice need not name its pods.
+    pod = hop.destination_pod or next(
+        (pod for pod in hop.view.workloads.pods if target.address in pod.addresses and not target.is_node), None)
+    if _is_certain(pod, target):
         owner = f"the pod {pod.title}" if pod else "the node" if target.is_node else f"the pod at {target.address}"
         cause = _cause(target, owner, "targetPort" if hop.intent.port else "port")
         if cause.code == NOT_LISTENING and not hop.intent.port:
