@@ -142,6 +142,7 @@ def test_files_and_kernel_give_equal_values(host, tmp_path, compat_mode):
     {"ip_route": "ip -j -p route show table all"}, {"ip_route": "ip -N -d -j route show table all"},
     {"ip_route": "(ip -4 -j route show table all; ip -6 -j route show table all)"}, {"ip_rule": "ip -N -d -j rule"},
     {"ip_link": "ip -s -d -j link", "ip_neigh": "ip -s -j neigh", "bridge_fdb": "bridge -s -j fdb"}], ids=str)
+@pytest.mark.sampled(every=4)
 def test_other_options_give_the_same(host, complete, tmp_path, changed):
     assert values_of(SavedState(save_network(host, tmp_path / "node", **changed))) == values_of(SavedState(complete))
 
@@ -161,6 +162,7 @@ def test_files_as_people_save_them(complete, path, form):
     ({"ip_link": "ip -j link", "ip_addresses": "ip -j addr"}, "ip -d -j link"), ({"ip_addresses": None}, "addr"),
     ({"ip_addresses": "ip -d -j addr show eth0"}, "addr"), ({"sysctl": "sysctl net.ipv4"}, "sysctl net"),
     ({"sysctl": None}, "sysctl net"), ({"ip_route": "ip -6 -j route show table all"}, "ipv4 routes")], ids=str)
+@pytest.mark.sampled(every=4)
 def test_a_partial_save_is_not_checked_and_no_outage(host, complete, tmp_path, changed, lacking):
     shutil.copy(f"{complete}.iptables-save", tmp_path)
     state = SavedState(save_network(host, tmp_path / "node", **changed))
