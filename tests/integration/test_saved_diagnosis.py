@@ -58,7 +58,7 @@ def test_the_commands_of_the_manual_save_all_that_files_can_have(wired, tmp_path
     assert ask(wired, path).word == "yes"
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 @pytest.mark.parametrize(("has_vpn", "command"), [(False, "ip addr"), (True, "ip addr"), (True, "ip -o addr")])
 def test_the_rule_of_a_vpn_is_not_blamed_for_local_pods(wired, tmp_path, has_vpn, command):
     if has_vpn:

@@ -16,7 +16,7 @@ from support.explain import read_state
 from support.saved_networks import save_network
 from support.wired_node import BRIDGED, OUTSIDE, wired_node
 
-pytestmark = pytest.mark.sampled(every=12)
+pytestmark = pytest.mark.slow
 
 WORKS, FAILS, OPEN = "works", "fails", "open"
 #: Client, its interface on the node, source, destination and port. Each leads to a pod of node2, 10.244.2.5.
