@@ -15,6 +15,7 @@ from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import proxy_imports  # noqa: F401 pylint: disable=W0611
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.audit import ModuleAudit
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import read_file
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Workloads

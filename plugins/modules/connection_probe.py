@@ -81,7 +81,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.connection_
     ProbeOptions,
     probe_connection,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import exit_with
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import exit_with
 
 
 def main() -> None:

@@ -54,7 +54,7 @@ kept_servers:
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.ipvs_cleanup import clean_up_ipvs
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import exit_with
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import exit_with
 
 
 def main() -> None:

@@ -101,15 +101,19 @@ modules:
 
 import gc
 
+if __name__ == "__main__":
+    # Imports and audit create many small objects that stay, so garbage collection only costs time.
+    gc.disable()
+
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import exit_with
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
     AuditRequest,
     audit_node,
     pack,
     unpack,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import exit_with
 
 
 def main() -> None:
@@ -123,8 +127,11 @@ def main() -> None:
         # It is too large for the node's log.
         "request": {"type": "str", "no_log": True},
     }, supports_check_mode=True)
-    gc.disable()
-    exit_with(module, lambda: {"response": pack(audit_node(AuditRequest(*unpack(module.params["request"]))))})
+    try:
+        exit_with(module, lambda: {"response": pack(audit_node(AuditRequest(*unpack(module.params["request"]))))})
+    finally:
+        # Python would collect all objects when it exits.
+        gc.freeze()
 
 
 if __name__ == "__main__":

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import exit_with
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import exit_with
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import (
     chain_titles,
     port_hash,

@@ -26,7 +26,7 @@ from typing import Any
 from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.testing import patch_module_args
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import result_cache
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import WARNINGS
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX
 from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 

@@ -36,7 +36,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text
     possible_targets,
     without_comment,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import PlannedChange
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import (
     changed_without_counters,
 )

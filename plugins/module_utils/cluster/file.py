@@ -15,7 +15,6 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import typed_items
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript import only_documents
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import (
     NO_MEMORY,
     InputError,
@@ -63,6 +62,8 @@ def decompress(path: str, data: bytes, warnings: list[str] | None = None) -> byt
         data = to_utf8(data)
         if warnings is not None:
             skipped: list[int] = []
+            # A file that the controller has sent does not need this.
+            from ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript import only_documents
             data = only_documents(data, skipped)
             warnings += skipped_note(f"cluster: {path}", skipped)
     except InputError as error:

@@ -13,13 +13,13 @@ import hashlib
 import os
 import re
 import time
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import flatten_lists
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError, parse_items, read_file
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
@@ -101,7 +101,7 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
     items = parse_items(source.path, data, trusted=source.sha256 is not None, warnings=warnings)
     # The controller has checked a file that it has sent, and an earlier run has checked a copy in the cache.
     if source.sha256 is None and not _sha256(os.path.basename(source.path).removesuffix(CACHE_SUFFIX)):
-        warnings += [*mistyped_kinds("cluster", items), *find_mistakes(items)]
+        warnings += _mistakes_in("cluster", items)
     return items
 
 
@@ -188,3 +188,15 @@ def _hashes_in(path: str) -> set[str]:
 def _remove(path: str) -> None:
     with suppress(FileNotFoundError):  # another run has removed it
         os.unlink(path)
+
+
+def inline_mistakes(option: str, values: Iterable[object]) -> list[str]:
+    """Return warnings about the objects and Lists in an option. Other values are skipped."""
+    items = [item for _place, item in flatten_lists(option, [value for value in values if isinstance(value, dict)])]
+    return _mistakes_in(option, items) if items else []
+
+
+def _mistakes_in(option: str, items: Sequence[Any]) -> list[str]:
+    # Usually, the controller has looked for mistakes, and a node does not need this.
+    from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
+    return [*mistyped_kinds(option, items), *find_mistakes(items)]

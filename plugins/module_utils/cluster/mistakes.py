@@ -17,7 +17,7 @@ from functools import lru_cache
 from itertools import chain, islice
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import flatten_lists, format_name
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import format_name
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import (
     FLOATING_IPS_ANNOTATION,
     KEPT_FIELDS,
@@ -47,12 +47,6 @@ def find_mistakes(items: Iterable[Any]) -> list[str]:
             by_kind[item["kind"]].append(item)
     warnings = list(islice(_mistakes(by_kind), _MAX_WARNINGS + 1))
     return warnings if len(warnings) <= _MAX_WARNINGS else [*warnings[:-1], "the objects have more such mistakes"]
-
-
-def inline_mistakes(option: str, values: Iterable[object]) -> list[str]:
-    """Return warnings about the objects and Lists in an option. Other values are skipped."""
-    items = [item for _place, item in flatten_lists(option, [value for value in values if isinstance(value, dict)])]
-    return [*mistyped_kinds(option, items), *find_mistakes(items)]
 
 
 def mistyped_kinds(option: str, items: Iterable[Any]) -> list[str]:

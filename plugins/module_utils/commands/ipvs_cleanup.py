@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import imports  # noqa: F401 pylint: disable=W0611
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE, IPVS_SIGN
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.old_state import OldIpvs, find_old_ipvs

@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipt
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import MOST_ROUTES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import legacy_advice
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.addresses import INTERFACES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -85,6 +84,8 @@ def missing_parts(node: NodeState, rules: RuleSet) -> Iterator[str]:
         dumps = list(node.dumps(rules.family).values())
         texts = [dump.text for dump in dumps]
         if len(dumps) == 1 and not node.has(NETWORK):
+            # Only saved files need this.
+            from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import legacy_advice
             yield from filter(None, [legacy_advice(dumps[0], rules.family)])
     if node.virtual_servers() is None and any(re.search(r"--match-set KUBE-(?:6-)?CLUSTER-IP ", one) for one in texts):
         yield ("kube-proxy is in IPVS mode. IPVS picks the endpoint after these rules, and is not evaluated without "

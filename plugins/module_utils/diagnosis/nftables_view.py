@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import Delivery, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.mode import NFTABLES_MODE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
@@ -25,5 +24,7 @@ class NftablesView(NodeView):
         return table == TABLE
 
     def rules_for(self, delivery: Delivery) -> RuleSet:
+        # Only a node in this mode needs its rules.
+        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
         own, _warnings = desired_table(self.cluster_of(delivery), self.options, self.family)
         return self.rules.with_tables({**self.rules.tables, TABLE: own})

@@ -30,7 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.p
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state_text import render_desired
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import STALE, Differences, Names
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import PlannedChange
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import (
     RuleChange,
     summarize_differences,

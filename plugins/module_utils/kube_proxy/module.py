@@ -16,11 +16,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
     describe_missing,
     missing_kinds,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import detect
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.old_options import observed_changes
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import endpoint_chain
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import absent_state
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
@@ -35,7 +33,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY, ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.review import review_of, with_placeholders
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
@@ -72,6 +69,8 @@ def cluster_for(params: ProxyParams, objects: Sequence[Any] | None, warnings: li
     if source is None:
         objects = [*_of_kind("Service", "services", params.services or ()),
                    *_of_kind("EndpointSlice", "endpoint_slices", params.endpoint_slices or ())]
+        # Only objects in options need this.
+        from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes
         warnings += find_mistakes(objects)
     elif objects is None:
         objects = read_input(source, warnings)
@@ -123,11 +122,23 @@ def facts(params: ProxyParams, node: NodeState) -> object:
 def review(found: Detection[ProxyParams], context: RunContext, plans: Sequence[DataplanePlan]) -> dict[str, Any]:
     """Return the result ``review``, with the values of the Node object that the rules depend on."""
     params, cluster, node = found.params, None, {}
+    # An audit does not need this.
+    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.review import (
+        review_of,
+        with_placeholders,
+    )
     if params.state == "present":
         cluster = with_placeholders(cluster_for(params, found.objects, []), node_name_of(params.node_name))
         options = options_for(params, cluster, context)
         node = {"name": options.node_name, "zone": options.zone, "addresses": dict(options.node_ips)}
     return {**review_of(provider_for(params, cluster, [], context), context, plans), "node": node}
+
+
+def _observed_changes(params: ProxyParams, node: NodeState,
+                      plans: Sequence[DataplanePlan]) -> dict[str, tuple[Any, Any]]:
+    # An audit does not need this.
+    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.old_options import observed_changes
+    return observed_changes(params, node, plans)
 
 
 def needed_kinds(found: Detection[ProxyParams], read: set[str], _context: RunContext) -> Iterator[str]:
@@ -259,4 +270,5 @@ def _mask(text: str) -> int:
 
 KUBE_NAT_CHAINS = ModuleDefinition(
     "kube_nat_chains", ProxyParams, TABLES, build, partial(absent_state, shared_with_kubelet=True), detect,
-    needed_kinds, refuses_empty=True, has_services=True, facts=facts, review=review, observed_changes=observed_changes)
+    needed_kinds, refuses_empty=True, has_services=True, facts=facts, review=review,
+    observed_changes=_observed_changes)

@@ -15,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.service_chains import probability
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import ChainWrite, TablePlan
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import PlannedChange
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import (
     changed_without_counters,
 )

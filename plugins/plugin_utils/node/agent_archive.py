@@ -24,8 +24,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import 
 
 sys.exit(main())
 """
-#: The only file that imports Ansible, which a node does not have.
-_EXCLUDED = os.path.join("commands", "run_module.py")
+#: The only files that import Ansible, which a node does not have.
+_EXCLUDED = (os.path.join("commands", "run_module.py"), os.path.join("commands", "module_exit.py"))
 _SHEBANG = b"#!/usr/bin/env python3\n"
 _EPOCH = (1980, 1, 1, 0, 0, 0)
 
@@ -54,6 +54,6 @@ def _files() -> Iterator[tuple[str, bytes]]:
         for name in names:
             path = os.path.join(folder, name)
             relative = os.path.relpath(path, _SOURCE)
-            if name.endswith(".py") and relative != _EXCLUDED:
+            if name.endswith(".py") and relative not in _EXCLUDED:
                 with open(path, "rb") as file:
                     yield "/".join((*_PACKAGES, "module_utils", *relative.split(os.sep))), file.read()

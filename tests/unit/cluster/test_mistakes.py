@@ -10,7 +10,8 @@ import json
 from pathlib import Path
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes, inline_mistakes
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import inline_mistakes
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes
 from support.builders import endpoint_slice, service
 
 LABEL = "kubernetes.io/service-name"

@@ -20,7 +20,10 @@ import time
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import (
+    last_applied,
+    proxy_imports,  # noqa: F401 pylint: disable=W0611
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, history, timer
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import (
     finish_confirmation,

@@ -11,6 +11,7 @@ from functools import partial
 from itertools import chain
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import proxy_imports  # noqa: F401 pylint: disable=W0611
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.resources import (
     KINDS,

@@ -10,7 +10,10 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import (
+    last_applied,
+    proxy_imports,  # noqa: F401 pylint: disable=W0611
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import find_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES

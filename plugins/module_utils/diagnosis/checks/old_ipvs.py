@@ -9,10 +9,7 @@ from collections.abc import Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.old_state import (
-    find_old_ipvs,
-    may_have_ipvs,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import MODES
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 
@@ -20,8 +17,18 @@ OLD_IPVS = Code("old-ipvs", WARNING, "virtual servers, the interface, chains or 
                 "Run metal.nodenet.ipvs_cleanup")
 
 
+def _may_have_ipvs(context: RunContext) -> bool:
+    """Return whether a search is worth reading all sets."""
+    node = context.node
+    return bool(context.options.saves) or node.virtual_servers() is not None or IPVS_INTERFACE in node.interfaces()
+
+
 def _of_node(context: RunContext, mode: str) -> Iterator[Finding]:
-    if mode in MODES and may_have_ipvs(context) and (old := find_old_ipvs(context, mode)):
+    if mode not in MODES or not _may_have_ipvs(context):
+        return
+    # Only a node with IPVS needs this.
+    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.old_state import find_old_ipvs
+    if old := find_old_ipvs(context, mode):
         yield OLD_IPVS.finding(f"IPVS mode has left {old.describe()}")
 
 

@@ -11,7 +11,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import service_cidrs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
 
 SERVICE_CIDRS_UNKNOWN = Code(
@@ -23,6 +22,8 @@ SERVICE_CIDRS_UNKNOWN = Code(
 
 def _of_family(view: NodeView) -> Iterator[Finding]:
     table = view.state.table(view.family, TABLE)
+    # Only a node in nftables mode needs this.
+    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import service_cidrs
     if table and (networks := service_cidrs(table)):
         yield SERVICE_CIDRS_UNKNOWN.finding(
             "the input contains no ServiceCIDR, so the rule that drops traffic to unused addresses in "

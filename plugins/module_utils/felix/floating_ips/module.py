@@ -12,12 +12,12 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
     ClusterFile,
+    inline_mistakes,
     node_name_of,
     objects_by_kind,
     read_input,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import WORKLOAD_KINDS
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import inline_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
     absent_state,

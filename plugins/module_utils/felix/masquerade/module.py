@@ -11,6 +11,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
     ClusterFile,
+    inline_mistakes,
     objects_by_kind,
     read_input,
 )
@@ -19,7 +20,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
     describe_missing,
     kinds_read,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import inline_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import as_member

@@ -10,10 +10,10 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
     ClusterFile,
+    inline_mistakes,
     objects_by_kind,
     read_input,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import inline_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import network_of
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools

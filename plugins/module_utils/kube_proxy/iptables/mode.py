@@ -1,22 +1,22 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""kube-proxy's iptables mode."""
+"""kube-proxy's iptables mode. What only rules that differ need is imported where it is used."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import (
     accepts_invalid_packets,
     options_from_rules,
     versions_from_rules,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import (
     FORWARD,
     SERVICES,
@@ -28,7 +28,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.
     desired_state,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import has_kubelet_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows import stale_flows
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import ModeInput, WritableMode
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
@@ -37,8 +36,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, IPVS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.iptables import outlines
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Outline
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
@@ -47,8 +44,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import IptablesPlan
+
+if TYPE_CHECKING:
+    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Outline
 
 
 class IptablesMode(WritableMode[IptablesPlan]):
@@ -63,7 +65,7 @@ class IptablesMode(WritableMode[IptablesPlan]):
             partial(other_proxies, node), source.warnings, titles=chain_titles, service_of=port_name_in,
             node_addresses=source.node_addresses, pods=params.pod_cidrs, replaces=replaces)
         if params.state == "present":
-            dataplane = dataplane._replace(differences=partial(explain_rules, params, node))
+            dataplane = dataplane._replace(differences=partial(_differences, params, node))
         if params.conntrack_cleanup:
             dataplane = dataplane._replace(stale_flows=partial(_stale_flows, source.cluster, source.node_addresses))
         return dataplane
@@ -88,6 +90,7 @@ class IptablesMode(WritableMode[IptablesPlan]):
                 yield IPVS if IPVS_SIGN in dump.text else IPTABLES
 
     def outlines(self, plan: IptablesPlan, real: IptablesPlan | None) -> Iterator[Outline]:
+        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.iptables import outlines
         return outlines(plan, real)
 
     def shows_tcp_be_liberal(self, context: RunContext) -> bool:
@@ -125,8 +128,14 @@ def _absent_state(warnings: list[Message], state: str, family: str, current: Tab
     return absent_state(family, shared_with_kubelet=not kubelet)
 
 
+def _differences(params: ProxyParams, node: NodeState, changes: Sequence[PlannedChange]) -> Differences:
+    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_rules
+    return explain_rules(params, node, changes)
+
+
 def _stale_flows(cluster: Cluster | None, node_addresses: Sequence[str], current: Tables,
                  desired: DesiredState) -> list[FlowSelector]:
+    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows import stale_flows
     return stale_flows({name: table.chains for name, table in current.items()},
                        {name: table.chains for name, table in desired.tables.items()}, desired.family, node_addresses,
                        terminating_endpoints(cluster, desired.family)

@@ -57,12 +57,6 @@ class OldIpvs(NamedTuple):
             "iptables rules": self.rules, "ipsets": self.sets}.items() if found)
 
 
-def may_have_ipvs(context: RunContext) -> bool:
-    """Return whether a search is worth reading all sets."""
-    node = context.node
-    return bool(context.options.saves) or node.virtual_servers() is not None or IPVS_INTERFACE in node.interfaces()
-
-
 def find_old_ipvs(context: RunContext, mode: str) -> OldIpvs:
     """Return the state of IPVS mode on a node that now has this mode. Raises ``NetfilterError``."""
     node = context.node

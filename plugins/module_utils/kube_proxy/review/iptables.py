@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.ou
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import PlannedChange
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import (
     changed_without_counters,
 )

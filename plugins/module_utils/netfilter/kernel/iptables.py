@@ -18,7 +18,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
     SaveFormatError,
     ToolError,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_edits import split_input
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
     chain_policies,
     delete_rules,
@@ -180,6 +179,8 @@ class Iptables:
         """Run ``iptables-restore --noflush``, which commits each table atomically. Raises ``ToolError``."""
         # -w and the timeout must be separate arguments.
         argv = [self._restore, "-w", str(self._lock_timeout), "--noflush"]
+        # An audit writes nothing. See agent/imports.py.
+        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_edits import split_input
         delete_before, text, delete_after = split_input(self.family, text, self._not_shown)
         delete_rules(self.family, delete_before)
         try:

@@ -11,7 +11,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from functools import partial
-from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message, text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
@@ -20,11 +19,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
     ToolError,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT, Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
     CurrentSet,
-    DesiredState,
     Table,
     Tables,
 )
@@ -41,7 +38,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
     ChainWrite,
     FamilyPlan,
     TablePlan,
-    chains_after,
     plan_family,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo import undo
@@ -51,6 +47,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.comp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Summarized
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import FamilyState, PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
 
 #: Maximum number of chains in one restore, by backend. The run time of ``iptables-nft-restore`` grows with chains x
@@ -61,49 +58,6 @@ BATCH = {NFT: 500}
 #: Maximum number of changed chains that are verified one by one. The nft tool reads one chain from the kernel, the
 #: legacy tool its whole table each time.
 READ_BACK = {NFT: 16}
-
-
-class FamilyState(NamedTuple):
-    """Current and desired state of one address family on one backend."""
-
-    current: CurrentRules
-    desired: DesiredState
-    #: The current sets among ``set_names``.
-    sets: Mapping[str, CurrentSet]
-    ipset: Ipset
-
-    @property
-    def set_names(self) -> list[str]:
-        """Return the names of all owned sets, and the temporary names that an interrupted run may have left."""
-        names = {one.name for one in self.desired.sets} | self.desired.owned_sets
-        return sorted(names | {temporary_name(name) for name in names})
-
-
-class PlannedChange(NamedTuple):
-    """The plan for one family on one backend. False if nothing changes."""
-
-    state: FamilyState
-    plan: FamilyPlan
-    sets: Sequence[SetChange]
-
-    def __bool__(self) -> bool:
-        return bool(self.plan) or bool(self.sets)
-
-    @property
-    def tables_after(self) -> Tables:
-        """All tables as they are after the change."""
-        tables = dict(self.state.current.dump.tables)
-        for plan in self.plan.tables:
-            before, desired = tables.get(plan.table, EMPTY_TABLE), self.state.desired.tables[plan.table].chains
-            chains = chains_after(before, plan) if plan else before.chains
-            if not before.compared:
-                # Looking up names is faster if equal ones are the same object.
-                names = dict(zip(desired, desired))
-                chains = {names.get(name, name): rules for name, rules in chains.items()}
-            # The built-in chains of an empty table exist only after their first rule.
-            created = {edit.parent: "ACCEPT" for edit in plan.edits if edit.parent not in before.chains}
-            tables[plan.table] = Table(chains, {**before.policies, **created}, desired)
-        return tables
 
 
 def apply_all(changes: Sequence[PlannedChange], verify: bool, timer: PhaseTimer, summarize: Callable[[], Summarized],

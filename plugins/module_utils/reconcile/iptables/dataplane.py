@@ -26,7 +26,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.comp
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import FamilyState, PlannedChange
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import FamilyState, PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import summarize_differences
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import IptablesPlan
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import AddressName

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, summarize_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import PlannedChange
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
 
 _counter = re.compile(r"-m nfacct --nfacct-name +\S+ ")
 

@@ -16,7 +16,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.con
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import LEGACY
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import has_placeholder
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs, set_diffs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import keep_referenced_sets, plan_sets
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import (
     count_changes,
@@ -30,11 +29,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context im
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary, Summarized
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import (
-    FamilyState,
-    PlannedChange,
-    apply_all,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import FamilyState, PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import markers_of
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import known_pods
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
@@ -143,6 +138,8 @@ class IptablesPlan:
     def apply(self, summarize: Callable[[], Summarized], undos: list[Undo]) -> Summarized:
         """Write the plan and verify it. Return the result of ``summarize``."""
         written = [change for change in self.changes if change]
+        # An audit writes nothing. See agent/imports.py.
+        from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import apply_all
         result, dumps = apply_all(written, self._options.verify, self._timer, summarize,
                                   only_as_planned=self._options.expect_plan is not None, warnings=self._warnings,
                                   undos=undos)
@@ -188,6 +185,7 @@ def _diff(change: PlannedChange, dataplane: IptablesDataplane, limit: int) -> li
     removals = {name: rules for table in change.plan.tables for name, rules in table.removals.items()}
     # A diff above the limit shows only counts.
     titles = {} if 0 < limit < len(removals) else dataplane.titles(removals)
+    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs, set_diffs
     return [*set_diffs(change.sets, label, limit), *rule_diffs(change.plan, titles, label, limit)]
 
 

@@ -23,7 +23,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classe
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import Budget, BudgetError
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import (
+    MOST_DESTINATIONS,
+    MOST_STEPS,
+    Budget,
+    BudgetError,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
     DESTINATION_PORT,
     PROTOCOL,
@@ -41,11 +46,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
 
-#: Each destination takes a few milliseconds.
-MOST_DESTINATIONS = 200
-#: The budget of a comparison. It grows with each address that compared packets arrive at, because work in proportion to
-#: the number of endpoints is expected.
-MOST_STEPS, _STEPS_PER_RECEIVER = 1_000_000, 3_000
+#: The budget grows with each address that compared packets arrive at, because work in proportion to the number of
+#: endpoints is expected.
+_STEPS_PER_RECEIVER = 3_000
 #: Each assumption doubles the classes of packets.
 _MOST_ASSUMPTIONS = 8
 _MOST_SERVICE_PORTS = 32

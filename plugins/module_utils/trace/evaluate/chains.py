@@ -5,9 +5,10 @@
 
 from __future__ import annotations
 
+from typing import TYPE_CHECKING
+
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import (
     MOST_COMPARISONS,
     TraceLimitError,
@@ -33,6 +34,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules im
     Rule,
     Verdict,
 )
+
+if TYPE_CHECKING:
+    from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
 
 #: The kernel allows fewer jumps on the way to a rule.
 _MAX_DEPTH = 100

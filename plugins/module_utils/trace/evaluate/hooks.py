@@ -8,12 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from functools import lru_cache, partial
 from itertools import groupby
+from typing import TYPE_CHECKING
 
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.balancer import IPVS_PRIORITIES
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.chains import Walk
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import route_output
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import (
     divide_for_nat,
     repeat_translation,
@@ -37,6 +37,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules im
     BaseChain,
     Verdict,
 )
+
+if TYPE_CHECKING:
+    from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
 
 #: Something that the kernel calls, with its name.
 _Stage = tuple[str, Callable[[Branch], list[Verdict]]]

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from functools import partial
-from typing import NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import (
@@ -25,7 +25,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwa
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.hooks import Hooks
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.lower_links import on_lower_links
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
     DESTINATION,
     IN_INTERFACE,
@@ -54,6 +53,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules im
     Verdict,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import decided
+
+if TYPE_CHECKING:
+    from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
 
 
 class End(NamedTuple):

@@ -11,6 +11,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
 
 #: How many branches packets can have at one rule, and how often a trace can compare a branch with a rule.
 MOST_BRANCHES, MOST_COMPARISONS = 10_000, 500_000
+#: How many destinations a comparison takes, each of which needs a few milliseconds, and its budget.
+MOST_DESTINATIONS, MOST_STEPS = 200, 1_000_000
 #: Fewer branches are not merged, so that each keeps its own steps.
 _MERGED_FROM = 16
 

@@ -1,0 +1,40 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Ends a module with its result or its error."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from ansible.module_utils.basic import AnsibleModule
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import (
+    AGENT_OUTDATED,
+    OutdatedAgentError,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
+
+#: The key under which a result has the module's warnings. The action plugin, which displays and records them, does not
+#: get those of ``AnsibleModule.warn`` since ansible-core 2.22.
+WARNINGS = "nodenet_warnings"
+
+
+def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **more: Any) -> None:
+    """Run an action, and exit the module with its result or with the message of its exception, and with ``more``."""
+    try:
+        result = action()
+    except ReconcileError as error:
+        module.fail_json(msg=_message(error), **error.details, **more)
+    except OutdatedAgentError as error:
+        module.fail_json(msg=_message(error), changed=False, **{AGENT_OUTDATED: True}, **more)
+    except (NetfilterError, ValueError) as error:
+        module.fail_json(msg=_message(error), changed=False, **more)
+    module.exit_json(**result, **more)
+
+
+def _message(error: Exception) -> str:
+    """Return the text of an error, which can quote rules. Ansible would print control characters as they are."""
+    return "\n".join(map(printable, str(error).split("\n")))
