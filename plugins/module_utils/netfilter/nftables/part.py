@@ -1,0 +1,36 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The part that one module owns of a table that it shares with other modules and programs.
+
+A rule is the text that ``nft list table`` prints, but with ``counter`` in place of ``counter packets N bytes N``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import SharedChain
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftSet
+
+
+class DesiredPart(NamedTuple):
+    """The desired state of one module in one table. The default owns nothing, so it changes nothing."""
+
+    #: Owned chains with all their rules. Comments are compared, too.
+    chains: Mapping[str, NftChain] = {}
+    #: Names of all chains that are ours. An existing one that is not desired is stale.
+    owned_chains: frozenset[str] = frozenset()
+    #: Owned sets with all their elements. Those of a set with intervals must not overlap.
+    sets: Mapping[str, NftSet] = {}
+    #: Names of all sets that are ours. An existing one that is not desired is stale.
+    owned_sets: frozenset[str] = frozenset()
+    #: Chains in which several modules have rules. The parent of each of their jumps is one of ``base_chains``.
+    shared_chains: tuple[SharedChain, ...] = ()
+    #: The declaration of base chains, such as ``type nat hook output priority 110; policy accept;``. One is created if
+    #: a jump needs it. The policy of an existing one is neither compared nor changed.
+    base_chains: Mapping[str, str] = {}
+    #: Chains and sets that must exist, but whose content another program writes. A missing one is created like this.
+    used_chains: Mapping[str, NftChain] = {}
+    used_sets: Mapping[str, NftSet] = {}
