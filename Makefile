@@ -11,6 +11,7 @@ SCENARIO ?=
 TESTS ?=
 RELEASE ?= bookworm
 BACKEND ?= nft
+DATAPLANE ?= iptables
 EXAMPLES ?= 5000
 BENCH ?=
 PROXY ?= 1.31.4 1.34.3
@@ -48,6 +49,7 @@ help:
 	@echo
 	@echo "make molecule   Run all scenarios on podman containers. Needs root"
 	@echo "                Run some: SCENARIO=\"kube_nat fleet\" RELEASE=trixie BACKEND=legacy"
+	@echo "                Run those of the Calico modules on Calico's nftables dataplane: DATAPLANE=nftables"
 	@echo "make acceptance Follow docs/molecule.md in a new repository, with the built collection. Needs root"
 	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. 2 hours, needs root"
 	@echo "make versions   Test the newest ansible-core, and a node with the oldest Python. 10 minutes, needs root"
@@ -89,7 +91,8 @@ lint:
 
 molecule:
 	@$(TOP)/tests/tools/setup.sh slow
-	@NODENET_DEBIAN_RELEASE="$(RELEASE)" NODENET_BACKEND="$(BACKEND)" $(TOP)/tests/tools/molecule.sh $(SCENARIO)
+	@NODENET_DEBIAN_RELEASE="$(RELEASE)" NODENET_BACKEND="$(BACKEND)" NODENET_DATAPLANE="$(DATAPLANE)" \
+		$(TOP)/tests/tools/molecule.sh $(SCENARIO)
 
 acceptance:
 	@$(TOP)/tests/tools/setup.sh slow

@@ -6,6 +6,7 @@
     nat_outgoing_address: "172.18.1.1{{ node_number }}"
     nat_port_range: "50000:50999"
     exclusions: pools_and_hosts
+    interface_filter: eth+
   tasks:
     - name: Apply
       ansible.builtin.import_tasks: tasks/apply.yml

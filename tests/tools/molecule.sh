@@ -5,6 +5,7 @@
 #
 #   NODENET_DEBIAN_RELEASE       Debian releases of the nodes: bullseye, bookworm (default), trixie
 #   NODENET_BACKEND              backends of iptables: nft (default), legacy
+#   NODENET_DATAPLANE            dataplanes of Calico: iptables (default), nftables
 #
 # Each variable may name several values. The Makefile runs this script and sets PATH and ANSIBLE_COLLECTIONS_PATH.
 set -euo pipefail
@@ -18,6 +19,21 @@ if [ "$(id -u)" != 0 ]; then
     printf 'The scenarios start containers and connect their networks, which requires root.\n' >&2
     exit 1
 fi
+# Only the scenarios of the Calico modules select a dataplane. Another one would pass without testing nftables.
+runs_on() { [ "$2" = iptables ] || grep -qrs calico_dataplane "molecule/$1"; }
+dataplanes=${NODENET_DATAPLANE:-iptables}
+for dataplane in $dataplanes; do
+    if [ "$dataplane" != iptables ] && [ "$dataplane" != nftables ]; then
+        printf 'DATAPLANE is iptables or nftables, not %s.\n' "$dataplane" >&2
+        exit 2
+    fi
+    for scenario in "$@"; do
+        if ! runs_on "$scenario" "$dataplane"; then
+            printf 'The scenario %s does not run with DATAPLANE=%s.\n' "$scenario" "$dataplane" >&2
+            exit 2
+        fi
+    done
+done
 if [ $# = 0 ]; then
     for file in molecule/*/molecule.yml; do
         scenario=$(basename "$(dirname "$file")")
@@ -35,12 +51,18 @@ for release in ${NODENET_DEBIAN_RELEASE:-bookworm}; do
     section "the image of $release"
     molecule/shared/image/build.sh "$release" >/dev/null
     for backend in ${NODENET_BACKEND:-nft}; do
-        for scenario in "$@"; do
-            section "$scenario on $release with $backend"
-            if ! NODENET_DEBIAN_RELEASE=$release NODENET_BACKEND=$backend molecule test --scenario-name "$scenario"; then
-                section_result=FAILED
-                failed=1
-            fi
+        for dataplane in $dataplanes; do
+            for scenario in "$@"; do
+                runs_on "$scenario" "$dataplane" || continue
+                title="$scenario on $release with $backend"
+                [ "$dataplane" = iptables ] || title+=", Calico on $dataplane"
+                section "$title"
+                if ! NODENET_DEBIAN_RELEASE=$release NODENET_BACKEND=$backend NODENET_DATAPLANE=$dataplane \
+                    molecule test --scenario-name "$scenario"; then
+                    section_result=FAILED
+                    failed=1
+                fi
+            done
         done
     done
 done

@@ -13,7 +13,11 @@
 
     - name: Read the sets
       ansible.builtin.command:
-        argv: [ipset, save, "cali{{ item }}0this-host"]
+        argv: "{{ commands[calico_dataplane] + ['cali' ~ item ~ '0this-host'] }}"
+      vars:
+        commands:
+          iptables: [ipset, save]
+          nftables: [nft, --json, list, set, "{{ 'ip' if item == 4 else 'ip6' }}", calico]
       loop: [4, 6]
       changed_when: false
       register: sets
@@ -27,7 +31,9 @@
       vars:
         routes: "{{ item.0.stdout_lines | reject('search', ' dev (cali|extra)') }}"
         expected: "{{ routes | map('regex_replace', '^(?:local )?([^ /]+).*$', '\\1') }}"
-        members: "{{ item.1.stdout_lines | select('match', 'add ') | map('split', ' ') | map(attribute=2) }}"
+        members: >-
+          {{ (item.1.stdout | from_json).nftables[-1].set.elem if calico_dataplane == 'nftables'
+             else item.1.stdout_lines | select('match', 'add ') | map('split', ' ') | map(attribute=2) }}
       loop: "{{ local_routes.results | zip(sets.results) }}"
       loop_control:
         label: "IPv{{ item.0.item }}"

@@ -2,6 +2,7 @@
 # Set by environment variables, see README.md.
 debian_release: "{{ lookup('ansible.builtin.env', 'NODENET_DEBIAN_RELEASE', default='bookworm') }}"
 netfilter_backend: "{{ lookup('ansible.builtin.env', 'NODENET_BACKEND', default='nft') }}"
+calico_dataplane: "{{ lookup('ansible.builtin.env', 'NODENET_DATAPLANE', default='iptables') }}"
 
 # Each checkout and scenario has its own containers.
 scenario_name: "{{ lookup('ansible.builtin.env', 'MOLECULE_SCENARIO_NAME') }}"

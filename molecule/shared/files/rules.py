@@ -6,6 +6,7 @@
     rules.py compare NAME        print what has changed since, and exit with code 1 if anything has
     rules.py foreign NAME        like compare, but ignore the rules and sets of kube-proxy and Calico
     rules.py unused              print chains of services without a jump to them, and exit with code 1 if there are any
+    rules.py dataplane NAME      exit with code 1 unless Calico's rules or sets are only in iptables, or in nftables
 
 This includes both address families, both iptables backends, all sets and all native nftables tables. Counters and
 values that the kernel selects are left out.
@@ -41,6 +42,7 @@ SERVICE_CHAIN = re.compile(r"(?m)^(?::|\tchain )(KUBE-[A-Z]+-[A-Z2-7]{16}|[a-z]+
 SERVICE_JUMP = re.compile(r"\s(?:-j|goto|jump) ([^\s,]+)")
 TABLE = re.compile(r"(?ms)^\*.*?^COMMIT\n")
 PROXY_TABLE = re.compile(r"(?ms)^table ip6? kube-proxy \{$.*?^\}\n")
+CALICO_TABLE = re.compile(r"(?ms)^table ip6? calico \{$.*?^\}\n")
 #: Clients of a service with session affinity. Packets add them.
 AFFINITY = re.compile(r"(\tset affinity-[^}]*?)\t\telements = \{[^}]*\}\n")
 EMPTY_TABLE = re.compile(r"\*\w+\n(?::[A-Z]+ ACCEPT \n)*COMMIT\n")
@@ -89,8 +91,18 @@ def current_rules() -> str:
 
 def foreign(rules: str) -> str:
     """Return the rules without those of kube-proxy and Calico."""
-    lines = "".join(line for line in PROXY_TABLE.sub("", rules).splitlines(keepends=True) if not OWN.search(line))
+    rules = CALICO_TABLE.sub("", PROXY_TABLE.sub("", rules))
+    lines = "".join(line for line in rules.splitlines(keepends=True) if not OWN.search(line))
     return EMPTY_TABLE_WITH_TOOL.sub("", lines)
+
+
+def check_dataplane(expected: str) -> None:
+    """Exit unless this dataplane, and no other, has chains or sets of Calico."""
+    rules = current_rules()
+    texts = {"iptables": CALICO_TABLE.sub("", rules), "nftables": "".join(CALICO_TABLE.findall(rules))}
+    in_use = [name for name, text in texts.items() if re.search(r"cali-|cali[46]0", text)]
+    if in_use != [expected]:
+        sys.exit(f"Calico's rules should be in {expected}, but are in: {', '.join(in_use) or 'no dataplane'}")
 
 
 def difference(before: str, after: str) -> str:
@@ -153,6 +165,8 @@ def main() -> None:
         names = unused_chains(current_rules())
         print("\n".join(names))
         sys.exit(bool(names))
+    elif command == "dataplane" and len(arguments) == 1:
+        check_dataplane(arguments[0])
     elif command in ("predicted", "applied") and arguments in (["changed"], ["unchanged"]):
         check_report(command, arguments == ["changed"])
     else:
