@@ -184,3 +184,16 @@ def test_versions_and_modes_without_a_comparison(nft_node: Node, cluster: str, t
         result = report(nft_node, cluster)
     assert (result["ready"], result["findings"]) == (False, [])
     assert [one["kind"] for one in result["not_checked"]] == ["mode"]
+
+
+@pytest.mark.slow
+def test_what_felix_cannot_write_to_nftables(nft_node: Node, tmp_path: Path) -> None:
+    pools = [{"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool", "metadata": {"name": name},
+              "spec": {"cidr": cidr, "natOutgoing": True}}
+             for name, cidr in (("outer", "10.244.0.0/16"), ("inner", "10.244.1.0/24"))]
+    path = tmp_path / "cluster.json"
+    path.write_text(json.dumps({"kind": "List", "items": [*OBJECTS, *pools]}))
+    with running("calico-felix", nft_node, tmp_path, {"FELIX_IPTABLESNATOUTGOINGINTERFACEFILTER": "eth+"}):
+        result = report(nft_node, str(path))
+    assert {"calico_nested_pools", "calico_interface_filter"} <= set(result["counts"])
+    assert not result["ready"]

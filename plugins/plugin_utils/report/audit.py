@@ -13,8 +13,9 @@ from pathlib import Path
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import CALICO_NOT_FOUND
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RUN_FAILED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE, Summary
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     BROKEN,
     DIFFERS,
@@ -35,6 +36,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.across.all_checks import findings_across
 from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.alike import Rewrite, merge_alike
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ModuleResult, read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NO_RESULT
@@ -56,6 +58,8 @@ class Verdict(NamedTuple):
     #: Version of kube-proxy; empty if it was not detected.
     version: str
     findings: tuple[Finding, ...]
+    #: Each module with ``OK`` if its rules were compared, else ``NOT_COMPARED`` or ``FAILED``. Empty if all were.
+    parts: tuple[tuple[str, str], ...] = ()
 
     @property
     def verdict(self) -> str:
@@ -64,8 +68,30 @@ class Verdict(NamedTuple):
 
     @property
     def lines(self) -> list[str]:
-        """One text for each finding, except those in ``Audit.causes``."""
-        return [finding_line(one) for one in self.findings if one.severity != BROKEN]
+        """The verdicts of the parts, and one text for each finding, except those in ``Audit.causes``."""
+        return [*self.part_lines, *(finding_line(one) for one in self.findings if one.severity != BROKEN)]
+
+    @property
+    def part_verdicts(self) -> dict[str, str]:
+        """The verdict about the rules of each module. Empty if all were compared."""
+        differing = {finding.module for finding in self.findings if finding.severity == DRIFT}
+        return {module: DIFFERS if outcome == OK and module in differing else outcome for module, outcome in self.parts}
+
+    @property
+    def part_lines(self) -> list[str]:
+        """Which rules have which verdict, if some were not compared and the node's verdict does not say it all."""
+        names: dict[str, list[str]] = {}
+        for module, verdict in self.part_verdicts.items():
+            names.setdefault(verdict, []).append("kube-proxy" if module == _MAIN else module)
+        if set(names) == {self.verdict}:
+            return []
+        return [f"{verdict}: the rules of {', '.join(names[verdict])}" for verdict in _VERDICTS if verdict in names]
+
+    def rewritten(self, rewrite: Rewrite) -> Verdict:
+        """Return the verdict with other texts."""
+        return self._replace(findings=tuple(
+            finding._replace(evidence=rewrite(finding.evidence), fix=rewrite(finding.fix))
+            for finding in self.findings))
 
     @property
     def fixes(self) -> list[str]:
@@ -84,10 +110,11 @@ class Audit(NamedTuple):
     def groups(self) -> dict[Verdict, list[str]]:
         """Hosts by their findings other than warnings and notes."""
         groups: dict[Verdict, list[str]] = {}
-        for host, (version, findings) in self.hosts.items():
+        for host, (version, findings, parts) in self.hosts.items():
             key = Verdict(version, tuple(cause_key(one) if one.severity == BROKEN else one for one in findings
-                                         if one.severity not in (WARNING, NOTE)))
+                                         if one.severity not in (WARNING, NOTE)), parts)
             groups.setdefault(key, []).append(host)
+        groups = merge_alike(groups, Verdict.rewritten, self._names_of)
         order = list(_VERDICTS)
         return dict(sorted(groups.items(), key=lambda one: (order.index(one[0].verdict), -len(one[1]), one[1][0])))
 
@@ -111,8 +138,12 @@ class Audit(NamedTuple):
     @property
     def warnings(self) -> dict[str, list[str]]:
         """Hosts by warning."""
-        return {finding_line(one) + f". Fix: {one.fix}" * (not one.module and one.code not in _WITH_ADVICE): hosts
-                for one, hosts in self.findings.items() if one.severity == WARNING}
+        texts = {finding_line(one) + f". Fix: {one.fix}" * (not one.module and one.code not in _WITH_ADVICE): hosts
+                 for one, hosts in self.findings.items() if one.severity == WARNING}
+        return merge_alike(texts, lambda text, rewrite: rewrite(text), self._names_of)
+
+    def _names_of(self, host: str) -> set[str]:
+        return {host, str(self.summaries.get(host, {}).get(NODE, host))}
 
     @property
     def differing(self) -> list[str]:
@@ -159,8 +190,16 @@ def _verdict(modules: Sequence[ModuleResult], error: str) -> Verdict:
     # What several modules say in the same words concerns the node.
     shared = Counter(one._replace(module="") for one in findings if one.severity in (ERROR, UNKNOWN, WARNING))
     findings = [one._replace(module="") if shared[one._replace(module="")] > 1 else one for one in findings]
+    parts = tuple((module.name, _outcome(module)) for module in modules)
     return Verdict(next((module.version for module in modules if module.version), ""),
-                   in_order(dict.fromkeys(findings)))
+                   in_order(dict.fromkeys(findings)), parts if any(outcome != OK for _name, outcome in parts) else ())
+
+
+def _outcome(module: ModuleResult) -> str:
+    if module.error:
+        return FAILED
+    is_left_out = any(finding.code == CALICO_NOT_FOUND.name for finding in module.findings)
+    return OK if module.is_compared and not is_left_out else NOT_COMPARED
 
 
 def in_order(findings: Iterable[Finding]) -> tuple[Finding, ...]:

@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack, unpack
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, cause_key
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import FAILED, NOT_COMPARED, OK, Finding, cause_key
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.across.all_checks import findings_across
@@ -43,7 +43,8 @@ def audit_data(audit: Audit, about: Mapping[str, str]) -> dict[str, Any]:
     """Return the content of verify.json. docs/findings.md describes it."""
     return AUDIT_REPORT.stamp({
         **about, "counts": audit.counts,
-        "nodes": {host: {"verdict": one.verdict, "kube_proxy": one.version} for host, one in audit.hosts.items()},
+        "nodes": {host: {"verdict": one.verdict, "kube_proxy": one.version, "parts": one.part_verdicts}
+                  for host, one in audit.hosts.items()},
         "findings": [{**one.to_json(), "nodes": hosts} for one, hosts in audit.findings.items()],
         "matrix": matrix_of(audit).to_json(), "summaries": dict(audit.summaries)})
 
@@ -81,6 +82,11 @@ def merge_audits(parts: Sequence[Any], hosts: Iterable[str]) -> tuple[Audit, dic
         "snapshot": ", ".join(f"{len(report.audit.hosts)} nodes at {report.created}" for report in reports)}
 
 
+def _parts(verdicts: Mapping[str, str]) -> tuple[tuple[str, str], ...]:
+    """Convert ``Verdict.part_verdicts``. The findings tell which parts differ."""
+    return tuple((module, verdict if verdict in (NOT_COMPARED, FAILED) else OK) for module, verdict in verdicts.items())
+
+
 def _read(part: Any, index: int) -> _Report:
     name = part if isinstance(part, str) else f"merge[{index}]"
     try:
@@ -97,7 +103,7 @@ def _read(part: Any, index: int) -> _Report:
             causes = set(map(cause_key, across))
             ignored[host] = {cause.code for cause in causes} - {finding.code for finding in findings[host]}
             findings[host] = [finding for finding in findings[host] if cause_key(finding) not in causes]
-        verdicts = {host: Verdict(str(node["kube_proxy"]), in_order(findings[host]))
+        verdicts = {host: Verdict(str(node["kube_proxy"]), in_order(findings[host]), _parts(node.get("parts", {})))
                     for host, node in data["nodes"].items()}
         return _Report(str(data["created"]), str(data["source"]), Audit(verdicts, summaries), ignored)
     except (OSError, ValueError, KeyError, TypeError, AttributeError) as error:

@@ -73,6 +73,8 @@ class ModuleResult:
     option_changes: Sequence[Mapping[str, Any]] = ()
     #: What an audit returns for the checks across nodes.
     summary: Summary = field(default_factory=dict)
+    #: False if the result has the field ``not_compared``.
+    is_compared: bool = True
 
     def changed_names(self) -> dict[str, list[str]]:
         """Return the changed chains and sets by diff header, such as ``ipv4 nat``, or why they are left out."""
@@ -255,7 +257,8 @@ def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> Modul
         error=error_of(result), findings=_findings(name, result, now), is_unreachable=bool(result.get("unreachable")),
         version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
         traffic=result.get("traffic"), review=result.get("review") or {},
-        option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {})
+        option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
+        is_compared=not result.get("not_compared"))
 
 
 def _sort_groups(groups: Iterable[Group]) -> list[Group]:

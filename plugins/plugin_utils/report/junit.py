@@ -62,10 +62,10 @@ def audit_cases(audit: Audit, fail_on: Collection[str], not_compared: Collection
     for host, result in audit.hosts.items():
         # The order of VERDICTS, so that the first line explains the verdict.
         findings = sorted(result.findings, key=lambda finding: [*VERDICTS, finding.severity].index(finding.severity))
-        details = [*(f"{finding_line(finding)} [{finding.code}]" for finding in findings),
+        details = [*(f"{finding_line(finding)} [{finding.code}]" for finding in findings), *result.part_lines,
                    *dict.fromkeys(f"Fix: {finding.fix}" for finding in findings if finding.severity != INFO)]
         failing = {VERDICTS.get(finding.severity) for finding in findings}.intersection(fail_on)
-        verdict = NOT_COMPARED if result.verdict == OK and host in not_compared else result.verdict
+        verdict = NOT_COMPARED if result.verdict == OK and (host in not_compared or result.parts) else result.verdict
         if failing:
             yield Case(host, ERROR if FAILED in failing else FAILURE, verdict, details)
         else:

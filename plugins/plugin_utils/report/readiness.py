@@ -84,7 +84,7 @@ def format_readiness(found: Readiness, width: int) -> list[str]:
     """Return the findings as lines, which are not longer than ``width`` if possible, and a summary as the last one."""
     lines = []
     for entry, hosts in found.entries.items():
-        lines += wrap(compact_hosts(hosts), width, f"{entry.kind:<20}", " " * 20)
+        lines += wrap(compact_hosts(hosts), width, f"{entry.kind:<19} ", " " * 20)
         for text in entry_lines(entry):
             lines += wrap(text, width, _INDENT, _INDENT * 2)
         lines.append("")

@@ -10,6 +10,7 @@ from collections.abc import Iterable, Iterator
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import MissingKindError
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness import (
     calico,
+    felix_crash,
     invalid_packets,
     ipvs,
     ipvs_traffic,
@@ -30,6 +31,7 @@ UNKNOWN_MODE = Code("mode", UNKNOWN, "the rules of this node cannot be compared,
 CHECKS = (
     nft_crash.CHECK,
     calico.CHECK,
+    *felix_crash.CHECKS,
     versions.CHECK,
     *stale_rules.CHECKS,
     invalid_packets.CHECK,

@@ -21,7 +21,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options i
 
 #: An installer overrides the FelixConfiguration.
 _CALICO_ACTIONS = {
-    "": "Set nftablesMode: Auto in the FelixConfiguration default. This needs Calico 3.32 or later",
+    "": "Set nftablesMode: Auto in the FelixConfiguration default. Before Calico 3.32, set it to Enabled when you "
+        "switch",
     "operator": "Set spec.calicoNetwork.linuxDataplane: Nftables in the Installation. The Tigera operator overwrites "
                 "the FelixConfiguration",
     "environment": "Change FELIX_NFTABLESMODE of calico-node, which overrides the FelixConfiguration: to Auto with "
@@ -30,7 +31,7 @@ _CALICO_ACTIONS = {
 CALICO_MODE = Code(
     "calico_mode", WARNING, "Calico must switch too. The setting is `linuxDataplane` of the Installation with the "
     "Tigera operator, `calico_nftable_mode` with kubespray, and otherwise `nftablesMode` of the "
-    "FelixConfiguration", _CALICO_ACTIONS[""])
+    "FelixConfiguration. The audit and the Calico modules work with both dataplanes", _CALICO_ACTIONS[""])
 
 
 def calico_mode(mode: str | None, decided_by: str = "") -> Iterator[Finding]:

@@ -30,15 +30,15 @@ class Switch:
     def __init__(self, params: ProxyParams, objects: Sequence[Any], context: RunContext, warnings: list[str]) -> None:
         """``params``: those of ``kube_nat_chains``, with detected values. ``warnings`` receives those of objects."""
         self.params, self.objects, self.context, self.node = params, objects, context, context.node
-        self._warnings = warnings
+        self.warnings = warnings
         self._later_params = (params if PROXY_VERSIONS[params.layout].nftables_mode
                               else replace(params, layout=FIRST_VERSION))
 
     @cached_property
     def cluster(self) -> Cluster:
         """The objects, as a version with nftables mode reads them. Raises ``ValueError``."""
-        cluster = cluster_for(self._later_params, self.objects, self._warnings)
-        self._warnings += cluster.warnings
+        cluster = cluster_for(self._later_params, self.objects, self.warnings)
+        self.warnings += cluster.warnings
         return cluster
 
     @cached_property
@@ -50,7 +50,7 @@ class Switch:
     def services(self) -> dict[str, ServicePorts]:
         """The service ports by address family. Raises ``ValueError``."""
         by_family = {family: service_ports(self.cluster, self.options, family) for family in self.context.families()}
-        self._warnings += dict.fromkeys(text_of(warning) for ports in by_family.values() for warning in ports.warnings)
+        self.warnings += dict.fromkeys(text_of(warning) for ports in by_family.values() for warning in ports.warnings)
         return by_family
 
 

@@ -1,0 +1,90 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds pools and settings that work with iptables, but that Felix cannot write to nftables.
+
+The collection's modules write them in an equivalent form, so a node without Felix has no finding.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import node_name_of
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import Switch, SwitchCheck
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import Configuration, configuration_of
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool, read_pools
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import (
+    NEWEST,
+    calico_version,
+    supported_version,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, IPVS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
+
+NESTED_POOLS = Code(
+    "calico_nested_pools", WARNING, "an IP pool lies inside another one. Felix 3.32.1 crashes on that in its nftables "
+    "dataplane", "Delete one of the two pools. Disabling it is not enough. If the inner one only keeps addresses from "
+    "being assigned, use an IPReservation instead")
+INTERFACE_FILTER = Code(
+    "calico_interface_filter", WARNING, "`iptablesNATOutgoingInterfaceFilter` ends in `+`, as in `eth+`. Felix 3.32.1 "
+    "crashes on that in its nftables dataplane",
+    "Set iptablesNATOutgoingInterfaceFilter to the name of one interface, or remove it")
+_CRASH = "Felix 3.32.1 crashes on that after the switch"
+#: A finding names at most this many pairs of pools.
+_MAX_PAIRS = 3
+
+
+def _configuration(switch: Switch) -> Configuration:
+    return configuration_of(switch.node, switch.objects, node_name_of(switch.params.node_name))
+
+
+def _pools(switch: Switch, configuration: Configuration) -> list[Pool]:
+    """Return the pools of the families that Felix manages, each before those inside it."""
+    pools, _warnings = read_pools(item for item in switch.objects if item.get("kind") == "IPPool")
+    return [pool for pool in pools if pool.network.family == IPV4 or configuration.read("ipv6support").value]
+
+
+def _nested(pools: Iterable[Pool]) -> Iterator[str]:
+    outer = None
+    for pool in pools:
+        if outer and outer.network.contains(parse_address(pool.network.text.partition("/")[0])):
+            yield f"{pool.name} ({pool.network.text}) lies inside {outer.name} ({outer.network.text})"
+        else:
+            outer = pool
+
+
+def _nested_pools(switch: Switch) -> Iterator[Finding]:
+    if not switch.node.programs(FELIX_PROGRAMS):
+        return
+    if "IPPool" not in kinds_read(switch.objects):
+        switch.warnings.append("the cluster file has no IPPools, so it was not checked whether one lies inside "
+                               f"another. {_CRASH}")
+    configuration = _configuration(switch)
+    pools = _pools(switch, configuration)
+    version = calico_version(supported_version(configuration.read("calicoversion").value) or NEWEST)
+    # Only members of the same set conflict.
+    pairs = list(dict.fromkeys([*_nested(pool for pool in pools if not (pool.lb_only and version.excludes_lb_only)),
+                                *_nested(pool for pool in pools if pool.masquerade)]))
+    if pairs:
+        more = f", and {len(pairs) - _MAX_PAIRS} more" if len(pairs) > _MAX_PAIRS else ""
+        yield NESTED_POOLS.finding(f"the IP pool {', '.join(pairs[:_MAX_PAIRS])}{more}. {_CRASH}")
+
+
+def _interface_filter(switch: Switch) -> Iterator[Finding]:
+    if not switch.node.programs(FELIX_PROGRAMS):
+        return
+    configuration = _configuration(switch)
+    name, source = configuration.read("iptablesnatoutgoinginterfacefilter")
+    # Without a pool to masquerade, Felix writes no rule with the filter.
+    if name.endswith("+") and ("IPPool" not in kinds_read(switch.objects)
+                               or any(pool.masquerade for pool in _pools(switch, configuration))):
+        yield INTERFACE_FILTER.finding(f"iptablesNATOutgoingInterfaceFilter is {name} ({source}). {_CRASH}")
+
+
+CHECKS = (SwitchCheck(NESTED_POOLS, (IPTABLES, IPVS), _nested_pools),
+          SwitchCheck(INTERFACE_FILTER, (IPTABLES, IPVS), _interface_filter))
