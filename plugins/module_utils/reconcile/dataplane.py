@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The interface of a dataplane and of its plans. The folders ``iptables`` and ``nftables`` implement it."""
+"""The interface of a dataplane and of its plans. Each folder beside this file implements it."""
 
 from __future__ import annotations
 
@@ -70,6 +70,8 @@ class DataplanePlan(RunPlan, Protocol):
 
     #: ``iptables`` or ``nftables``.
     name: str
+    #: Whether it changes a part of an nftables table, as the modules for Calico do.
+    shares_table: bool
 
     def rules_around(self, change: RulesChange) -> RulesChange:
         """Return the rules before and after a run that also carries out this plan."""

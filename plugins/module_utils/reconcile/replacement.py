@@ -24,6 +24,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffi
 
 OTHER_MODE = Code("other-mode", DRIFT, "the node has rules of kube-proxy's other mode",
                   "Set kube_nat_mode to the mode of the node, or run metal.nodenet.apply to switch")
+OTHER_DATAPLANE = Code("other-dataplane", DRIFT, "the node has rules of Calico's other dataplane",
+                       "Set calico_nat_dataplane to the dataplane of the node, or run metal.nodenet.apply to switch")
 
 
 class Replacement:
@@ -57,8 +59,11 @@ class Replacement:
 
     def differences(self) -> Differences:
         """Return the changes by name, as in the module's result."""
-        return (self._plan or self._removal).differences()._replace(
-            cause=OTHER_MODE.message(f"the rules on the node are those of {self._removal.name} mode"))
+        if self._plan.shares_table or self._removal.shares_table:
+            cause = OTHER_DATAPLANE.message(f"the node has rules of Calico's {self._removal.name} dataplane")
+        else:
+            cause = OTHER_MODE.message(f"the rules on the node are those of {self._removal.name} mode")
+        return (self._plan or self._removal).differences()._replace(cause=cause)
 
     def service_of(self, rule: str) -> str:
         """Return the service that a rule names; empty if it names none."""

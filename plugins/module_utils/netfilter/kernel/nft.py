@@ -5,12 +5,18 @@
 
 from __future__ import annotations
 
+import errno
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
+from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, ToolError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
+    BackendError,
+    NetfilterError,
+    ToolError,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
@@ -22,11 +28,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
 
 # Constants of linux/netfilter/nf_tables.h.
 _GET_RULE = 0xA07
-_RULE_TABLE, _RULE_CHAIN = 1, 2
+_RULE_TABLE, _RULE_CHAIN, _RULE_HANDLE = 1, 2, 3
 _FAMILY_NUMBERS = {"ip": socket.AF_INET, "ip6": socket.AF_INET6}
 
 _NFT_GET_TABLE = 0xA01
-_NFTA_TABLE_NAME, _NFTA_TABLE_FLAGS = 1, 2
+_NFTA_TABLE_NAME, _NFTA_TABLE_FLAGS, _NFTA_TABLE_USE, _NFTA_TABLE_HANDLE = 1, 2, 3, 4
 _TABLE_DORMANT = 0x1
 _NFT_GET_SET, _SET_TABLE, _SET_USER_DATA = 0xA0A, 1, 13
 #: What nft stores with a set: the entries for keys and values, and the kind of a constant expression.
@@ -73,14 +79,46 @@ class Nft:
 
 def has_rules(family: str, table: str, chain: str) -> bool:
     """Return whether a chain exists and has a rule, without running ``nft``, which reads the whole table for that."""
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            return bool(_dump_rules(link, family, table, chain))
+    except OSError:
+        return False
+
+
+def _dump_rules(link: Netlink, family: str, table: str, chain: str) -> list[bytes]:
     request = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0)
     for kind, name in ((_RULE_TABLE, table), (_RULE_CHAIN, chain)):
         request += attribute(kind, name.encode() + b"\0")
+    return link.dump(_GET_RULE, request)
+
+
+class TableHandles(NamedTuple):
+    """The numbers by which the kernel knows a table and its rules. A new table uses those of rules again."""
+
+    table: int
+    #: The number of chains, sets and other objects in the table.
+    objects: int
+    #: By chain, from top to bottom. A chain that does not exist has none.
+    rules: Mapping[str, Sequence[int]]
+
+
+def read_handles(family: str, table: str, chains: Iterable[str]) -> TableHandles | None:
+    """Return the handles of a table and of the rules in some chains; None if the table does not exist."""
+    def number(message: bytes, kind: int) -> int:
+        return int.from_bytes(dict(attributes(message, len(_NFGENMSG))).get(kind, b""), "big")
+
+    header = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0)
     try:
         with Netlink(NETLINK_NETFILTER) as link:
-            return bool(link.dump(_GET_RULE, request))
-    except OSError:
-        return False
+            rules = {chain: [number(rule, _RULE_HANDLE) for rule in _dump_rules(link, family, table, chain)]
+                     for chain in chains}
+            answer = link.request(_NFT_GET_TABLE, header + attribute(_NFTA_TABLE_NAME, table.encode() + b"\0"))[0]
+    except OSError as error:
+        if error.errno == errno.ENOENT:
+            return None
+        raise NetfilterError(f"table {family} {table} cannot be read: {error}") from None
+    return TableHandles(number(answer, _NFTA_TABLE_HANDLE), number(answer, _NFTA_TABLE_USE), rules)
 
 
 def nft_tables() -> list[str]:

@@ -19,7 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 )
 
 _TABLE_HEAD = re.compile(r".*\n((?:\t(?:flags|comment) .*\n|\n)*)")
-_BLOCK = re.compile(r"^\t(\w+) (\S+) \{\n(.*?)^\t\}\n", re.MULTILINE | re.DOTALL)
+_BLOCK = re.compile(r"^\t((?:ct )?\w+) (\S+) \{\n(.*?)^\t\}\n", re.MULTILINE | re.DOTALL)
 #: nft continues long lines with further tabs.
 _CONTINUATION = re.compile(r",\n\t{3,} *")
 _PART = r'(?:[^\s,"]+|"[^"]*")'
@@ -35,12 +35,15 @@ def parse_table(text: str) -> NftTable:
         raise NetfilterError("the output of nft list table is incomplete")
     sets: dict[str, NftSet] = {}
     chains: dict[str, NftChain] = {}
+    others = []
     for kind, name, body in _BLOCK.findall(text):
         if kind == "chain":
             chains[name] = _parse_chain(_lines(body))
         elif kind in (SET, MAP):
             sets[name] = _parse_set(kind, _lines(body))
-    return NftTable(sets, chains, tuple(_table_declaration(text)))
+        else:
+            others.append(f"{kind} {name}")
+    return NftTable(sets, chains, tuple(_table_declaration(text)), other_objects=tuple(others))
 
 
 def _table_declaration(text: str) -> Iterator[str]:

@@ -55,6 +55,8 @@ class NftTable(NamedTuple):
     declaration: Sequence[str] = ()
     #: In a desired state: the chains that it has only because the current state has them. They need not exist.
     optional_chains: Sequence[str] = ()
+    #: Kind and name of everything else, such as flowtables and named counters. Their content is not read.
+    other_objects: Sequence[str] = ()
 
     @property
     def is_dormant(self) -> bool:

@@ -12,7 +12,7 @@ from collections.abc import Mapping
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import SharedChain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftSet
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftSet, NftTable
 
 
 class DesiredPart(NamedTuple):
@@ -34,3 +34,19 @@ class DesiredPart(NamedTuple):
     #: Chains and sets that must exist, but whose content another program writes. A missing one is created like this.
     used_chains: Mapping[str, NftChain] = {}
     used_sets: Mapping[str, NftSet] = {}
+    #: For a return to an earlier state: shared and base chains as they were. Our rules get their old texts and places.
+    earlier: NftTable | None = None
+
+    def owns_chain(self, name: str) -> bool:
+        """Return whether this module writes all rules of a chain, or removes it."""
+        return name in self.chains or (name in self.owned_chains and name not in self.used_chains)
+
+    def owns_set(self, name: str) -> bool:
+        """Return whether this module writes all elements of a set, or removes it."""
+        return name in self.sets or (name in self.owned_sets and name not in self.used_sets)
+
+    @property
+    def common_chains(self) -> list[str]:
+        """The shared chains and their base chains. Both can have foreign rules."""
+        return [name for shared in self.shared_chains
+                for name in (shared.name, *(jump.parent for jump in shared.jumps))]

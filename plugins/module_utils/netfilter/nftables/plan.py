@@ -43,6 +43,8 @@ class ChainChange(NamedTuple):
     name: str
     before: NftChain | None
     after: NftChain | None
+    #: The chain has other rules, too, which stay. Both sides have only the rules that change.
+    is_excerpt: bool = False
 
     @property
     def is_replaced(self) -> bool:
@@ -74,7 +76,7 @@ def plan_table(current: NftTable | None, desired: NftTable | None, may_stay: Cal
     ``may_stay``: returns whether a chain may exist without rules although it is not in the desired state.
     """
     before, after = current or EMPTY_TABLE, desired or EMPTY_TABLE
-    sets = [*_set_changes(before.sets, after.sets)]
+    sets = [*set_changes(before.sets, after.sets)]
     replaced = [f"@{one.name} " for one in sets if one.before is not None and (one.after is None or one.is_replaced)]
     chains = []
     for name, chain in after.chains.items():
@@ -88,7 +90,8 @@ def plan_table(current: NftTable | None, desired: NftTable | None, may_stay: Cal
     return TablePlan(current, desired, sets, chains)
 
 
-def _set_changes(before: Mapping[str, NftSet], after: Mapping[str, NftSet]) -> Iterator[SetChange]:
+def set_changes(before: Mapping[str, NftSet], after: Mapping[str, NftSet]) -> Iterator[SetChange]:
+    """Yield the sets that differ."""
     for name, new in after.items():
         old = before.get(name)
         if old is None or not _same_declaration(old, new):

@@ -17,6 +17,7 @@ _SPELLINGS = (("addr . port to ", "to "), (" with icmp port-unreachable", ""), (
 #: A match for the index of an interface. nft prints a name only while that interface exists, and otherwise a number.
 _BY_INDEX = re.compile(r'iif(?= (?:!= )?")')
 _COUNTED = re.compile(r"\bcounter packets \d+ bytes \d+")
+_ONE_VALUE = re.compile(r"\{ ([\d-]+) \}")
 _UNITS = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
 
 
@@ -28,6 +29,26 @@ def without_comment(text: str) -> str:
 def with_zero_counters(text: str) -> str:
     """Return rules or elements as they were before their first packet."""
     return _COUNTED.sub("counter packets 0 bytes 0", text)
+
+
+def without_counts(rules: Sequence[str]) -> list[str]:
+    """Return rules with ``counter`` in place of ``counter packets N bytes N``."""
+    # One search in all rules is faster than a search in each.
+    return _COUNTED.sub("counter", "\n".join(rules)).split("\n") if rules else []
+
+
+def same_rule(one: str, other: str, with_comment: bool = False) -> bool:
+    """Return whether two texts are spellings of one rule that matches single ports and protocols."""
+    if one == other:
+        return True
+    if with_comment and _COMMENT.findall(one) != _COMMENT.findall(other):
+        return False
+    return _with_plain_values(normalize(one)) == _with_plain_values(normalize(other))
+
+
+def _with_plain_values(rule: str) -> str:
+    """Old versions of nft keep the braces around one value. Without /etc/protocols, all print protocols as numbers."""
+    return _ONE_VALUE.sub(r"\1", rule).replace("l4proto 6 ", "l4proto tcp ").replace("l4proto 17 ", "l4proto udp ")
 
 
 def same_rules(one: Sequence[str], other: Sequence[str]) -> bool:

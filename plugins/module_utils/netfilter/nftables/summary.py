@@ -66,8 +66,8 @@ def owned_changes(plan: TablePlan, owner_of: OwnerOf) -> Iterator[OwnedChange]:
         for owner, (removed, added) in found.items():
             yield OwnedChange(owner, kind, one.name, removed, added)
     for chain in plan.chains:
-        yield OwnedChange(owner_of(chain.name) or chain.name, "chain", chain.name, _lines(chain.before),
-                          _lines(chain.after))
+        old, new = (side.rules if side and chain.is_excerpt else _lines(side) for side in (chain.before, chain.after))
+        yield OwnedChange(owner_of(chain.name) or chain.name, "chain", chain.name, old, new)
 
 
 def _flags(plan: TablePlan) -> list[list[str]]:

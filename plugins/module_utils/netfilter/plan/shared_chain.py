@@ -9,7 +9,7 @@ All modules know the ranks of all rules, so the result does not depend on the or
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import SharedChain
@@ -26,15 +26,16 @@ class _Line(NamedTuple):
     exists: bool
 
 
-def arrange_shared_chain(rules: Sequence[str], shared: SharedChain, family: str) -> Placement:
+def arrange_shared_chain(rules: Sequence[str], shared: SharedChain, family: str,
+                         same: Callable[[str, str, str], bool] = same_rule) -> Placement:
     """Return the chain with this module's rules in their places and without its stale rules.
 
     All other rules keep their order. Rule ids are computed again only if a rule changes: a difference in the ids alone
-    is ignored.
+    is ignored. ``same``: returns whether two rules of a family are equal.
     """
     ranks = [shared.rank_of(rule) or _FOREIGN_RANK for rule in rules]
     lines = [_Line(ranks[index], rule, True) for index, rule in enumerate(rules)
-             if ranks[index] not in shared.own_ranks or _is_in_place(index, rules, ranks, shared, family)]
+             if ranks[index] not in shared.own_ranks or _is_in_place(index, rules, ranks, shared, family, same)]
     existing = {line.rank for line in lines}
     missing = [ranked for ranked in shared.rules if ranked.rank not in existing]
     if not missing and len(lines) == len(rules):
@@ -47,8 +48,9 @@ def arrange_shared_chain(rules: Sequence[str], shared: SharedChain, family: str)
     return Placement(with_ids, frozenset(rule for rule, count in Counter(rules).items() if count != unchanged[rule]))
 
 
-def _is_in_place(index: int, rules: Sequence[str], ranks: Sequence[int], shared: SharedChain, family: str) -> bool:
+def _is_in_place(index: int, rules: Sequence[str], ranks: Sequence[int], shared: SharedChain, family: str,
+                 same: Callable[[str, str, str], bool]) -> bool:
     """Return True if a rule is a desired rule of this module, the first with its rank, and in the right place."""
     rank = ranks[index]
-    return (any(ranked.rank == rank and same_rule(rules[index], ranked.rule, family) for ranked in shared.rules)
+    return (any(ranked.rank == rank and same(rules[index], ranked.rule, family) for ranked in shared.rules)
             and all(above < rank for above in ranks[:index]) and all(below >= rank for below in ranks[index + 1:]))

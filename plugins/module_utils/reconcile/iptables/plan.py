@@ -49,6 +49,7 @@ class IptablesPlan:
     """Implements :class:`DataplanePlan`."""
 
     name = "iptables"
+    shares_table = False
 
     def __init__(self, states: Sequence[FamilyState], dataplane: IptablesDataplane, context: RunContext) -> None:
         self._dataplane, self._warnings = dataplane, context.warnings
@@ -96,8 +97,7 @@ class IptablesPlan:
         for change in self.changes:
             if change:
                 family = change.state.desired.family
-                changed_sets = {one.name: one.after and CurrentSet(one.after.type, "", one.after.maxelem,
-                                                                   one.after.members) for one in change.sets}
+                changed_sets = _sets_after(change)
                 before = RuleSet(family, change.state.current.dump.tables,
                                  Addresses.of_node(self._node, family, self._dataplane.node_addresses),
                                  _find_set(self._node, change, {}))
@@ -109,12 +109,18 @@ class IptablesPlan:
     def rules_around(self, change: RulesChange) -> RulesChange:
         """Return the rules before and after a run that also carries out this plan."""
         after = dict(change.after.tables)
+        sets: dict[str, CurrentSet | None] = {}
         for one in self.changes:
             if one.state.desired.family == change.after.family:
                 suffix = LEGACY_SUFFIX if one.state.current.tool.backend == LEGACY else ""
                 after.update({name + suffix if name + suffix in after else name: table
                               for name, table in one.tables_after.items()})
-        return change._replace(after=change.after.with_tables(after))
+                sets.update(_sets_after(one))
+        find_before = change.after.find_set
+        rules = change.after.with_tables(
+            after, (lambda name: sets[name] if name in sets else find_before(name)) if sets else None)
+        names = self._dataplane.address_names(change.before, rules) or change.addresses.names
+        return RulesChange(change.before, rules, [*change.changed_sets, *sets], change.addresses._replace(names=names))
 
     def markers(self) -> dict[str, Any]:
         """Return the marker rules, and whether each set has members."""
@@ -189,6 +195,12 @@ def _diff(change: PlannedChange, dataplane: IptablesDataplane, limit: int) -> li
     # A diff above the limit shows only counts.
     titles = {} if 0 < limit < len(removals) else dataplane.titles(removals)
     return [*set_diffs(change.sets, label, limit), *rule_diffs(change.plan, titles, label, limit)]
+
+
+def _sets_after(change: PlannedChange) -> dict[str, CurrentSet | None]:
+    """Return the ipsets that change; None for one that is removed."""
+    return {one.name: one.after and CurrentSet(one.after.type, "", one.after.maxelem, one.after.members)
+            for one in change.sets}
 
 
 def _find_set(node: NodeState, change: PlannedChange,

@@ -52,6 +52,7 @@ class NftablesPlan:
     """Implements :class:`DataplanePlan`."""
 
     name = "nftables"
+    shares_table = False
 
     def __init__(self, states: Sequence[TableState], dataplane: NftablesDataplane, context: RunContext) -> None:
         self._dataplane = dataplane

@@ -1,0 +1,176 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Plan the changes of one module in a shared table, and write them as a script for ``nft -f``. Pure functions."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+from difflib import SequenceMatcher
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import table_text
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
+    DORMANT,
+    EMPTY_TABLE,
+    NftChain,
+    NftTable,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_target import PartTarget
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import (
+    ChainChange,
+    TablePlan,
+    set_changes,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.script import script
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.shared_chains import is_jump
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_counts
+
+#: The handles of the rules of each chain, from top to bottom.
+Handles = Mapping[str, Sequence[int]]
+
+
+class ChainEdit(NamedTuple):
+    """The changes in a shared or base chain. All other rules stay in the kernel, with their handles and counters."""
+
+    name: str
+    before: Sequence[str]
+    after: Sequence[str]
+    #: For each rule that stays: its index after the change, and its index before.
+    kept: Mapping[int, int]
+
+    @property
+    def deleted(self) -> list[int]:
+        """The indexes in ``before`` of the rules to delete."""
+        return sorted(set(range(len(self.before))).difference(self.kept.values()))
+
+    @property
+    def inserted(self) -> list[int]:
+        """The indexes in ``after`` of the rules to insert."""
+        return [index for index in range(len(self.after)) if index not in self.kept]
+
+    def excerpt(self) -> ChainChange:
+        """Return only the rules that change, with their positions."""
+        old, new = (NftChain((), [f"{rules[index]}  # position {index + 1}" for index in indexes])
+                    for rules, indexes in ((self.before, self.deleted), (self.after, self.inserted)))
+        return ChainChange(self.name, old, new, is_excerpt=True)
+
+
+class PartPlan(NamedTuple):
+    """Everything that one module changes in one table. False if nothing changes."""
+
+    part: DesiredPart
+    #: The whole table before and after the run, and the changes. Of edited chains, it has excerpts.
+    changes: TablePlan
+    edits: Sequence[ChainEdit]
+    warnings: Sequence[str]
+
+    def __bool__(self) -> bool:
+        return bool(self.changes)
+
+    @property
+    def before(self) -> NftTable:
+        """The table before the run; empty if it does not exist."""
+        return self.changes.before or EMPTY_TABLE
+
+    @property
+    def after(self) -> NftTable:
+        """The table after the run; empty if it does not exist."""
+        return self.changes.after or EMPTY_TABLE
+
+    @property
+    def names(self) -> list[str]:
+        """The chains and sets that change."""
+        return [*(chain.name for chain in self.changes.chains), *(change.name for change in self.changes.sets)]
+
+
+def plan_part(current: NftTable | None, part: DesiredPart, label: str) -> PartPlan:
+    """Return the changes that give a module its desired state. None: the table does not exist.
+
+    ``label``: family and table, for messages. Raises ``PlanError`` if foreign rules prevent a repair.
+    """
+    common = part.common_chains
+    before = current or EMPTY_TABLE
+    before = before._replace(chains={
+        name: chain._replace(rules=without_counts(chain.rules)) if part.owns_chain(name) or name in common else chain
+        for name, chain in before.chains.items()})
+    target = PartTarget(before, part, label)
+    after = target.table()
+    sets = list(set_changes(before.sets, after.sets))
+    replaced = [f"@{change.name} " for change in sets if change.is_replaced]
+    chains, edits = [], []
+    for name in {**after.chains, **before.chains}:
+        change = ChainChange(name, before.chains.get(name), after.chains.get(name))
+        if change.before == change.after and not (replaced and name in part.chains and any(
+                reference in f"{rule} " for reference in replaced for rule in part.chains[name].rules)):
+            continue
+        if name in common and change.before and change.after and not change.is_replaced:
+            edits.append(_edit(name, change.before.rules, change.after.rules, part))
+            change = edits[-1].excerpt()
+        chains.append(change)
+    # The table goes with its last content.
+    exists = bool(after.chains or after.sets or after.other_objects) or (current is not None and not (sets or chains))
+    return PartPlan(part, TablePlan(None if current is None else before, after if exists else None, sets, chains),
+                    edits, target.warnings)
+
+
+def _edit(name: str, before: Sequence[str], after: Sequence[str], part: DesiredPart) -> ChainEdit:
+    """Keep all foreign rules, and between them those of the modules that need no change."""
+    def is_foreign(rule: str) -> bool:
+        return not any(shared.rank_of(rule) is not None if shared.name == name
+                       else any(jump.parent == name and is_jump(rule, jump) for jump in shared.jumps)
+                       for shared in part.shared_chains)
+
+    old, new = ([index for index, rule in enumerate(rules) if is_foreign(rule)] for rules in (before, after))
+    kept = dict(zip(new, old))
+    for old_above, old_below, new_above, new_below in zip([-1, *old], [*old, len(before)], [-1, *new],
+                                                          [*new, len(after)]):
+        matcher = SequenceMatcher(None, before[old_above + 1:old_below], after[new_above + 1:new_below], False)
+        kept.update((new_above + 1 + block.b + offset, old_above + 1 + block.a + offset)
+                    for block in matcher.get_matching_blocks() for offset in range(block.size))
+    return ChainEdit(name, before, after, kept)
+
+
+def part_script(plan: PartPlan, family: str, table: str, handles: Handles) -> str:
+    """Return the commands for chains and sets. They leave a table dormant if it is so before or after the run.
+
+    ``family``: as nft calls it. ``handles``: those of the edited chains.
+    """
+    changes, place = plan.changes, f"{family} {table}"
+    if changes.after is None:
+        return script(changes, family, table, lambda _name: False)
+    if not plan.names:
+        return ""
+    lines = [f"delete rule {place} {edit.name} handle {handles[edit.name][index]}\n"
+             for edit in plan.edits for index in edit.deleted]
+    sets = list(changes.sets)
+    for index, change in enumerate(sets):
+        if change.before and change.after and change.removed and not change.is_replaced and any(
+                line.startswith("flags ") and "interval" in line for line in change.after.declaration):
+            # Several versions of nft and Linux refuse an interval that overlaps one which the transaction deletes.
+            lines.append(f"flush set {place} {change.name}\n")
+            sets[index] = change._replace(removed={}, added=change.after.elements)
+    whole = changes._replace(sets=sets, chains=[chain for chain in changes.chains if not chain.is_excerpt],
+                             after=changes.after._replace(declaration=(DORMANT,)) if changes.changes_flags
+                             else changes.after)
+    lines.append(script(whole, family, table, lambda _name: False))
+    for edit in plan.edits:
+        lines += _insertions(edit, place, handles[edit.name])
+    return "".join(lines)
+
+
+def _insertions(edit: ChainEdit, place: str, handles: Sequence[int]) -> Iterator[str]:
+    for index in edit.inserted:
+        below = min((position for position in edit.kept if position > index), default=None)
+        if below is None:
+            yield f"add rule {place} {edit.name} {edit.after[index]}\n"
+        else:
+            yield f"insert rule {place} {edit.name} position {handles[edit.kept[below]]} {edit.after[index]}\n"
+
+
+def flag_script(plan: PartPlan, family: str, table: str, dormant: bool) -> str:
+    """Return the command that switches the table off or on, if the plan does that."""
+    if not plan.changes.changes_flags or plan.after.is_dormant != dormant:
+        return ""
+    return table_text(family, table, NftTable({}, {}, (DORMANT,) if dormant else ()))

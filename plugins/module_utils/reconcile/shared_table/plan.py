@@ -1,0 +1,163 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The plan of a run that changes a module's part of a shared table in each address family."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import TYPE_CHECKING, Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import current_generation
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import PartPlan
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_counts
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import (
+    count_table_changes,
+    hash_tables,
+    owned_changes,
+    table_diff,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary, Summarized
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, summarize_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.apply import Plans, SharedTableTool
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
+
+if TYPE_CHECKING:
+    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.dataplane import (
+        SharedTableDataplane,
+    )
+
+#: It translates connections to services before the rules of a shared table see them.
+_PROXY_TABLE = "kube-proxy"
+
+
+class SharedTablePlan:
+    """Implements :class:`DataplanePlan`."""
+
+    name = "nftables"
+    shares_table = True
+
+    def __init__(self, parts: Mapping[str, PartPlan], tool: SharedTableTool, dataplane: SharedTableDataplane,
+                 context: RunContext) -> None:
+        #: The plan for each family.
+        self.parts = parts
+        self._tool, self._dataplane, self._context = tool, dataplane, context
+        #: The generation of nftables in which the tables are as the plan leaves them; None if that is unknown.
+        self._generation = None if self else context.node.generation()
+        context.warnings += [warning for plan in parts.values() for warning in plan.warnings]
+
+    def __bool__(self) -> bool:
+        return any(self.parts.values())
+
+    def summary(self) -> PlanSummary:
+        """Return what the plan changes."""
+        return PlanSummary(bool(self), (), count_table_changes(plan.changes for plan in self.parts.values()),
+                           _hash(self.parts))
+
+    def stale_flows(self) -> list[FlowSelector]:
+        """Return the flows that are stale when the node has its desired state."""
+        return [selector for family, plan in self.parts.items()
+                for selector in self._dataplane.stale_flows(family, plan.before, plan.after)]
+
+    def diff(self) -> list[DiffEntry]:
+        """Return the changes as a diff."""
+        return [entry for family, plan in self.parts.items() for entry in table_diff(
+            plan.changes, self._tool.label(family), self.service_of, self._context.options.diff_limit)]
+
+    def differences(self) -> Differences:
+        """Return the changes by name, as in the module's result."""
+        return summarize_kinds((change.owner, change.removed, change.added) for plan in self.parts.values()
+                               for change in owned_changes(plan.changes, self.service_of))
+
+    def service_of(self, rule: str) -> str:
+        """Return an empty text: no rule of a shared table belongs to a service."""
+        return ""
+
+    def changed_services(self) -> list[str]:
+        """Return no service."""
+        return []
+
+    def rules_changes(self) -> Iterator[RulesChange]:
+        """Yield all rules of each family that changes, before and after the run."""
+        for family, plan in self.parts.items():
+            if plan:
+                rules = read_node_rules(self._context.node, family)
+                yield self.rules_around(RulesChange(rules, rules))
+
+    def rules_around(self, change: RulesChange) -> RulesChange:
+        """Return the rules before and after a run that also carries out this plan."""
+        node, family = self._context.node, change.before.family
+        if family not in self.parts:
+            return change
+        proxy = node.table(family, _PROXY_TABLE) if _PROXY_TABLE in node.table_names() else None
+        others = {_PROXY_TABLE: proxy.without_clients()} if proxy else {}
+        plan = self.parts[family]
+        before, after = (rules.with_tables({**rules.tables, **others, self._tool.name: _without_counts(table)})
+                         for rules, table in ((change.before, plan.before), (change.after, plan.after)))
+        return change._replace(before=before, after=after, addresses=change.addresses._replace(
+            names=self._dataplane.address_names(before, after)))
+
+    def markers(self) -> dict[str, Any]:
+        """Return family, table and name of the chains with rules of this module, and whether each set has elements."""
+        chains, sets = [], []
+        for family, plan in self.parts.items():
+            place = NFT_FAMILIES[family], self._tool.name
+            with_rules = plan.part._replace(shared_chains=tuple(
+                shared for shared in plan.part.shared_chains if shared.rules))
+            chains += [[*place, name] for name, chain in plan.part.chains.items() if chain.rules]
+            chains += [[*place, name] for name in with_rules.common_chains]
+            sets += [[*place, name, bool(content.elements)] for name, content in plan.part.sets.items()]
+        return {"nftables": chains, "nftables_sets": sets}
+
+    def identity(self) -> dict[str, Any] | None:
+        """Return None: the results of modules with a shared table are not cached."""
+        return None
+
+    def hand_over(self, node: KernelState) -> None:
+        """Tell the state of the next run the whole tables, unless another program has written since they were read."""
+        if self._generation is not None:
+            for family, plan in self.parts.items():
+                node.assume_table(family, self._tool.name, plan.changes.after, self._generation)
+
+    def apply(self, summarize: Callable[[], Summarized], undos: list[Undo]) -> Summarized:
+        """Write all families in one transaction and verify them. Return the result of ``summarize``."""
+        if not self:
+            return summarize()
+        tool, options, timer = self._tool, self._context.options, self._context.timer
+        attempted: dict[str, PartPlan] = {}
+
+        def before_write(plans: Plans) -> None:
+            attempted.clear()
+            if options.expect_plan is not None and plans is not self.parts and _hash(plans) != _hash(self.parts):
+                raise NetfilterError(f"expect_plan: another program has changed table {tool.name} since the plan was "
+                                     "made. Plan again and review the difference")
+            attempted.update(plans)
+
+        undos.append(Undo(", ".join(tool.label(family) for family, plan in self.parts.items() if plan),
+                          lambda notes: tool.undo(attempted, notes)))
+        with timer.phase("apply"):
+            written = tool.write(self.parts, before_write)
+        generation = current_generation()
+        self._generation = generation if written is self.parts and tool.is_untouched() else None
+        self.parts = written
+        if options.verify:
+            with timer.phase("verify"):
+                self._context.warnings += tool.verify(written)
+        return summarize()
+
+
+def _hash(plans: Plans) -> str:
+    return hash_tables((family, plan.changes) for family, plan in plans.items())
+
+
+def _without_counts(table: NftTable) -> NftTable:
+    return table._replace(chains={name: chain._replace(rules=without_counts(chain.rules))
+                                  for name, chain in table.chains.items()})
