@@ -40,22 +40,43 @@ options:
       - V(insert) places the jumps before all other rules. V(append) adds them at the end, and accepts existing jumps at
         any position.
       - The jump in the chain C(POSTROUTING) of the table nat is always the last rule, as in Felix 3.28.2 and later.
+      - It has no effect with O(dataplane=nftables), where Calico has its own base chains.
       - Detected by default, from C(chainInsertMode).
     type: str
     choices: [insert, append]
   dataplane:
     description:
-      - The dataplane that Calico uses in this cluster. With V(bpf), the eBPF dataplane, Felix needs fewer rules.
-      - M(metal.nodenet.calico_masq) then recognises packets by their mark instead of sets of pools.
+      - The dataplane that Calico uses on this node. V(iptables) has the rules in iptables and the sets in ipset.
+      - V(nftables) has both in the nftables tables C(ip calico) and C(ip6 calico), and needs Calico 3.29 or later. The
+        name of a chain then begins with that of its iptables table, as in C(nat-cali-fip-dnat). Policies and all other
+        chains in these tables are never modified. O(backend) has no effect.
+      - V(bpf) is the eBPF dataplane, with its few rules in iptables. eBPF together with nftables is not supported.
+        M(metal.nodenet.calico_masq) then recognises packets by their mark instead of sets of pools.
         M(metal.nodenet.floating_ip) creates only the rules for pods that connect to their own external address.
         M(metal.nodenet.service_loop_block) and M(metal.nodenet.calico_host_ips) create nothing.
-      - Detected by default, from C(bpfEnabled).
+      - If the module has rules in the other one of iptables and nftables, it first writes the new rules and then
+        removes the old ones. O(state=absent) removes its rules from both.
+      - Detected by default. V(bpf) follows from C(bpfEnabled). If Felix is running, its setting C(nftablesMode)
+        decides between the others, or else the place of its rules. If it is not running, the node keeps the dataplane
+        of the module's rules, of the last-applied configuration or of other rules of Calico. Only C(nftablesMode) with
+        the value C(Enabled) or C(Disabled) moves it, unless a stopped Felix has left its rules there.
+      - A node without any rules of Calico gets V(nftables) if Calico is known to be 3.32 or later, C(nftablesMode) is
+        C(Auto) or not set, and kube-proxy is in nftables mode.
     type: str
-    choices: [iptables, bpf]
+    choices: [iptables, nftables, bpf]
+  kube_proxy_mode:
+    description:
+      - The mode that kube-proxy's rules have at the end of the play. Set it if the same play writes these rules, so
+        that check mode detects the same O(dataplane) as the real run. It has no effect while Felix is running.
+      - By default, the mode is nftables if the nftables table C(kube-proxy) has a chain.
+    type: str
+    choices: [iptables, nftables]
 notes:
   - Several modules have rules in the chains C(cali-PREROUTING), C(cali-OUTPUT), C(cali-POSTROUTING) and
     C(cali-FORWARD). Each module manages only its own rules there, so you can run the modules in any order. The module
     that removes the last rule also removes the chain.
+  - In nftables, a module also creates the table and the base chains that its rules need. The module that removes the
+    last rule removes them.
   - If Felix is running on the node, the module changes rules only with O(takeover=true). Use check mode to compare
     Felix's rules with the rules that this module would create.
 """

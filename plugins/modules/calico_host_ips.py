@@ -69,7 +69,8 @@ options:
   iptables_mark_mask:
     description:
       - The bits of the packet mark that Felix may use, for O(forward_check).
-      - Detected by default, from C(iptablesMarkMask).
+      - Detected by default, from C(iptablesMarkMask), and with O(dataplane=nftables) from C(nftablesMarkMask). Felix
+        3.32 reads the latter only if C(nftablesMode) is C(Enabled), and so does the module.
     type: str
   wireguard:
     description:
@@ -80,6 +81,7 @@ options:
   max_ipset_size:
     description:
       - Maximum number of members of each set (C(maxelem)).
+      - It has no effect with O(dataplane=nftables), where sets have no size.
       - Detected by default, from C(maxIpsetSize).
     type: int
 """

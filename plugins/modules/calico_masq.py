@@ -85,6 +85,7 @@ options:
   max_ipset_size:
     description:
       - Maximum number of members of each set (C(maxelem)).
+      - It has no effect with O(dataplane=nftables), where sets have no size.
       - Detected by default, from C(maxIpsetSize).
     type: int
 """

@@ -14,19 +14,16 @@ from unittest import mock
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips import chains as floating_ips
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips import objects as floating_ip_objects
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
     stale_flows as stale_floating,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade import chains as masquerade
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
     FloatingIPOptions,
     MasqueradeOptions,
     ServiceLoopOptions,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops import chains as service_loops
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import read_cidrs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import chain_titles
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import (
@@ -61,6 +58,7 @@ from fuzz.restore import parse_ipset_input
 from fuzz.runs import Rejected, result_of
 from hypothesis import given
 from hypothesis import strategies as st
+from support.felix_iptables import floating_ips, masquerade, service_loops
 from support.kernel_model import save_text
 
 BUILT_IN = {"nat": ("PREROUTING", "INPUT", "OUTPUT", "POSTROUTING"), "filter": ("INPUT", "FORWARD", "OUTPUT"),

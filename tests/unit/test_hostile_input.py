@@ -14,16 +14,13 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError, flatten_lists
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError, parse_items, read_file
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips import chains as floating_ips
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips import objects as floating_ip_objects
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips import chains as host_ips
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
     FloatingIPOptions,
     HostIPOptions,
     ServiceLoopOptions,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops import chains as service_loops
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import read_cidrs
 from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import node_name_warnings
@@ -50,6 +47,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.mean
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_files
 from support.builders import endpoint, endpoint_slice, render, service
+from support.felix_iptables import floating_ips, host_ips, service_loops
 from support.node import LOCK, Node, node
 
 _VERSION = PROXY_VERSIONS["1.36"]

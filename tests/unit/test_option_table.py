@@ -14,6 +14,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.chains import absent_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import PARAMETERS, CalicoOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import Parameter, felix_option
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
@@ -35,7 +36,7 @@ def _detected(**given):
     options = _Options.from_params(checked.validated_parameters)
     configuration = {"apiVersion": "projectcalico.org/v3", "kind": "FelixConfiguration",
                      "metadata": {"name": "default"}, "spec": {"logPrefix": "cluster"}}
-    detection = detect(options, RunContext(options, ()), EarlierRuns(), [configuration])
+    detection = detect(absent_rules, options, RunContext(options, ()), EarlierRuns(), [configuration])
     detection.params.check()
     return detection.params.log_prefix, detection.detected.get("log_prefix", {}).get("source")
 

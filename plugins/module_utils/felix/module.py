@@ -7,48 +7,130 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import partial
+from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names import address_names
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import in_nftables
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.state import render_state
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.state import render_part
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
     FELIX_PROGRAMS,
     OtherProgram,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, DesiredState, Tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
-
-#: (family, whether iptables supports --random-fully) to the desired state and warnings.
-Desired = Callable[[str, bool], "tuple[DesiredState, list[str]]"]
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.dataplane import SharedTableDataplane
 
 
-def state_provider(node: NodeState, families: Sequence[str] | None, desired: Desired,
-                   absent: Callable[[str], DesiredState], input_warnings: Sequence[str] = (),
-                   pools: Sequence[Pool] = ()) -> IptablesDataplane:
-    """Return the state provider of one manager.
+class Manager(NamedTuple):
+    """The rules of one manager for one input."""
 
-    ``families``: those that Felix manages, None for all. Nothing changes in the others. ``input_warnings`` are for runs
-    that need the desired state. ``pools`` have the names for effects on connections.
-    """
-    warnings: list[str] = []
+    #: Return the desired state and warnings, given a family and whether the tools support random source ports.
+    desired: Callable[[str, bool], tuple[ManagerRules, list[str]]]
+    absent: Callable[[str], ManagerRules]
+    #: Warnings for runs that need the desired state.
+    input_warnings: Sequence[str] = ()
+    #: They have the names for effects on connections.
+    pools: Sequence[Pool] = ()
+    #: Select the flows that a change makes stale, in iptables and in nftables. None if no flows are deleted.
+    stale_flows: tuple[Callable[[Tables, DesiredState], list[FlowSelector]],
+                       Callable[[str, NftTable, NftTable], list[FlowSelector]]] | None = None
 
-    def desired_state(family: str, tool: Iptables | None) -> DesiredState:
-        if families and family not in families:
+
+def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState) -> Dataplane:
+    """Return the dataplane that the options name."""
+    states = _States(manager, options)
+    others, name_addresses = partial(_other_programs, options, node), partial(address_names, pools=manager.pools)
+    iptables = IptablesDataplane(states.desired_state, states.absent_state, others, states.warnings,
+                                 address_names=name_addresses)
+    nftables = SharedTableDataplane(names.TABLE, states.desired_part, states.absent_part, others, states.warnings,
+                                    address_names=name_addresses)
+    if manager.stale_flows:
+        of_rules, of_table = manager.stale_flows
+        iptables, nftables = iptables._replace(stale_flows=of_rules), nftables._replace(stale_flows=of_table)
+        # Flows of the old dataplane stay if the new one has the same rule for them.
+        if options.state == "present" and options.nftables:
+            iptables = iptables._replace(
+                stale_flows=lambda current, absent: of_rules(current, states.desired_state(absent.family, None))
+                if absent.tables else [])
+        elif options.state == "present":
+            nftables = nftables._replace(
+                stale_flows=lambda family, before, after: of_table(
+                    family, before, NftTable({}, {**after.chains, **states.desired_part(family).chains})))
+    is_both = replaces_other_dataplane(options, node)
+    if options.nftables:
+        return nftables._replace(replaces=iptables if is_both else None)
+    return iptables._replace(replaces=nftables if is_both else None)
+
+
+class _States:
+    """Renders the rules of a manager for each dataplane. Nothing changes in a family that Felix does not manage."""
+
+    def __init__(self, manager: Manager, options: CalicoOptions) -> None:
+        self._manager, self._options = manager, options
+        self._families = options.families or FAMILIES
+        self.warnings: list[str] = []
+
+    def desired_state(self, family: str, tool: Iptables | None) -> DesiredState:
+        """Return the desired state in iptables."""
+        if family not in self._families:
             return DesiredState(family, {})
-        state, found = desired(family, tool is None or tool.random_fully)
-        warnings.extend([*input_warnings, *found])
-        return state
+        return render_state(self._desired(family, tool is None or tool.random_fully), self._options)
 
-    return IptablesDataplane(desired_state, lambda family, _current: absent(family), partial(other_agents, node),
-                             warnings, address_names=partial(address_names, pools=pools))
+    def absent_state(self, family: str, _current: Tables) -> DesiredState:
+        """Return the absent state in iptables."""
+        if family not in self._families:
+            return DesiredState(family, {})
+        return render_state(self._manager.absent(family), self._options)
+
+    def desired_part(self, family: str) -> DesiredPart:
+        """Return the desired state in nftables."""
+        return render_part(self._desired(family, True), self._options) if family in self._families else DesiredPart()
+
+    def absent_part(self, family: str) -> DesiredPart:
+        """Return the absent state in nftables."""
+        return render_part(self._manager.absent(family), self._options) if family in self._families else DesiredPart()
+
+    def _desired(self, family: str, random_fully: bool) -> ManagerRules:
+        rules, warnings = self._manager.desired(family, random_fully)
+        self.warnings += [*self._manager.input_warnings, *warnings]
+        return rules
 
 
-def other_agents(node: NodeState) -> list[OtherProgram]:
-    """Return the programs in this network namespace that write Calico's rules."""
-    found = node.programs(FELIX_PROGRAMS)
-    if "calico" in node.table_names():
-        found.append(OtherProgram("Calico in nftables mode", "nftables table calico"))
+def replaces_other_dataplane(options: CalicoOptions, node: NodeState) -> bool:
+    """Return whether a run removes the module's rules from the dataplane that the options do not name.
+
+    What Felix has left there is its own business, unless the run takes over. Saved files do not show whether it runs.
+    """
+    if options.saves or not (options.nftables or names.TABLE in node.table_names()):
+        return False
+    return options.takeover or options.state == "absent" or not _other_programs(options, node)
+
+
+def other_agents(node: NodeState, manages_table: bool = False) -> list[OtherProgram]:
+    """Return the programs in this network namespace that write Calico's rules.
+
+    A table ``calico`` that no module has created is a sign of Felix, too, except for a run that manages that table.
+    """
+    programs = node.programs(FELIX_PROGRAMS)
+    if not manages_table and names.TABLE in node.table_names():
+        table = in_nftables(node)
+        if table.of_felix or not table.of_calico:
+            programs.append(OtherProgram("Calico in nftables mode", f"nftables table {names.TABLE}"))
     if "bpfin.cali" in node.interfaces():
-        found.append(OtherProgram("Calico's eBPF dataplane", "interface bpfin.cali"))
-    return found
+        programs.append(OtherProgram("Calico's eBPF dataplane", "interface bpfin.cali"))
+    return programs
+
+
+def _other_programs(options: CalicoOptions, node: NodeState) -> list[OtherProgram]:
+    return other_agents(node, manages_table=options.nftables or options.state == "absent")

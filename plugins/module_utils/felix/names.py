@@ -7,6 +7,9 @@ from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 
+#: The table in nftables, in both address families.
+TABLE = "calico"
+
 # chains in nat
 PREROUTING = "cali-PREROUTING"
 OUTPUT = "cali-OUTPUT"
@@ -36,3 +39,13 @@ _SET_NAME_BYTES = 31
 def set_name(family: str, set_id: str) -> str:
     """Return the name of the IP set with this id: ``cali40masq-ipam-pools``."""
     return f"cali{4 if family == IPV4 else 6}0{set_id}"[:_SET_NAME_BYTES]
+
+
+def parent_of(shared_chain: str) -> str:
+    """Return the built-in chain that leads to a shared chain: ``FORWARD`` for ``cali-FORWARD``."""
+    return shared_chain[len("cali-"):]
+
+
+def nft_chain(table: str, chain: str) -> str:
+    """Return the name that a chain of an iptables table has in nftables: ``nat-cali-fip-dnat``."""
+    return f"{table}-{chain}"

@@ -15,7 +15,12 @@ from dataclasses import dataclass
 from typing import Any, TypedDict
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names, values
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import FelixOption, Parameter, felix_option
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import (
+    FelixOption,
+    Parameter,
+    Sign,
+    felix_option,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import (
     NEWEST,
     CalicoVersion,
@@ -33,6 +38,7 @@ INSERT = "insert"
 APPEND = "append"
 
 IPTABLES = "iptables"
+NFTABLES = "nftables"
 BPF = "bpf"
 
 POOLS_ONLY = "pools"
@@ -67,8 +73,11 @@ class CalicoOptions(ModuleOptions):
         choices=[INSERT, APPEND])
     #: Write rule ids, by which Felix recognises its own rules.
     rule_hashes: bool = option("bool", True)
+    #: ``detect/dataplane.py`` finds out whether it is nftables. The eBPF dataplane has its rules in iptables.
     dataplane: str = felix_option("str", Parameter("bpfEnabled", values.flag(BPF, IPTABLES), IPTABLES, IPTABLES),
-                                  choices=[IPTABLES, BPF])
+                                  choices=[IPTABLES, NFTABLES, BPF])
+    #: The mode that kube-proxy has after this play, for the detection. None: the one that it has now.
+    kube_proxy_mode: str | None = option("str", choices=[IPTABLES, NFTABLES])
 
     @classmethod
     def felix_table(cls) -> dict[str, FelixOption]:
@@ -77,7 +86,8 @@ class CalicoOptions(ModuleOptions):
 
     def check(self) -> None:
         """Raise ``ValueError`` with the option and its value if one is invalid. That depends on detected values."""
-        calico_version(self.calico_version)
+        if not self.version.has_nftables and self.nftables:
+            raise ValueError(f"dataplane: 'nftables' is not supported by calico_version {self.calico_version}")
         for name, entry in self.felix_table().items():
             value, choices = getattr(self, name), entry.spec.get("choices")
             if choices and value not in choices:
@@ -99,6 +109,11 @@ class CalicoOptions(ModuleOptions):
     def bpf(self) -> bool:
         """Whether Calico's eBPF dataplane forwards the packets."""
         return self.dataplane == BPF
+
+    @property
+    def nftables(self) -> bool:
+        """Whether the rules and sets are in the nftables table ``calico``."""
+        return self.dataplane == NFTABLES
 
 
 @dataclass(frozen=True)
@@ -141,18 +156,18 @@ class MasqueradeOptions(NatOptions):
     #: Destinations that are not masqueraded.
     exclusions: str = felix_option("str", Parameter(
         "natOutgoingExclusions", values.one_of({"ippoolsonly": POOLS_ONLY, "ippoolsandhostips": POOLS_AND_HOSTS}),
-        POOLS_ONLY, POOLS_ONLY), since="3.31", sign=(names.NAT_OUTGOING, names.ALL_HOSTS),
+        POOLS_ONLY, POOLS_ONLY), since="3.31", sign=Sign(names.NAT_OUTGOING, names.ALL_HOSTS, names.ALL_HOSTS),
         choices=[POOLS_ONLY, POOLS_AND_HOSTS])
     #: IPv4 source address of masqueraded packets; empty for the address of the outgoing interface.
     nat_outgoing_address: str = felix_option("str", Parameter("natOutgoingAddress", values.ipv4_address, "", ""),
-                                             sign=(names.NAT_OUTGOING, " -j SNAT "))
+                                             sign=Sign(names.NAT_OUTGOING, " -j SNAT ", " snat to "))
     #: Source ports for TCP and UDP: ``32768:65535`` or a single port; empty or 0 for any.
     nat_port_range: int | str = felix_option("str", Parameter("natPortRange", values.ports_text, "", ""),
-                                             sign=(names.NAT_OUTGOING, " -p tcp "))
+                                             sign=Sign(names.NAT_OUTGOING, " -p tcp ", " l4proto tcp "))
     #: Masquerade only packets that leave through this interface. A ``+`` at the end matches any rest. Empty: all.
     interface_filter: str = felix_option("str", Parameter(
         "iptablesNATOutgoingInterfaceFilter", values.matching(_short_interface), "", ""),
-        sign=(names.NAT_OUTGOING, " -o "))
+        sign=Sign(names.NAT_OUTGOING, " -o ", " oifname "))
     external_nodes: Sequence[str] = felix_option("list", Parameter(
         "externalNodesList", values.network_list, [], [], required=True, other_name="externalnodescidrlist"),
         elements="str")
@@ -194,9 +209,9 @@ class FloatingIPOptions(NatOptions):
     objects: Sequence[dict[str, Any]] | None = option("list", elements="dict")
     allow_empty: bool = option("bool", False)
     #: False leaves only the floating IPs of OpenStack.
-    enabled: bool = FelixOption("bool", True, {}, sign=(names.FIP_SNAT, "")).field()
+    enabled: bool = FelixOption("bool", True, {}, sign=Sign(names.FIP_SNAT)).field()
     #: IPv4 address of OpenStack's metadata server: ``ADDRESS`` or ``ADDRESS:PORT``. Empty: no rule.
-    metadata_address: str = FelixOption("str", "", {}, sign=(names.PREROUTING, " -j DNAT ")).field()
+    metadata_address: str = FelixOption("str", "", {}, sign=Sign(names.PREROUTING, " -j DNAT ", " dnat to ")).field()
     conntrack_cleanup: bool = option("bool", True)
 
     def check(self) -> None:
@@ -232,7 +247,7 @@ class ServiceLoopOptions(CalicoOptions):
     #: ``disabled`` gives a chain without rules.
     action: str = felix_option("str", Parameter(
         "serviceLoopPrevention", values.one_of({name: name for name in (DROP, REJECT, DISABLED)}), DROP, DISABLED),
-        sign=(names.CIDR_BLOCK, " -j REJECT"), choices=[DROP, REJECT, DISABLED])
+        sign=Sign(names.CIDR_BLOCK, " -j REJECT", " reject"), choices=[DROP, REJECT, DISABLED])
     #: Fail instead of warn if a range overlaps an IP pool or contains an address of the node.
     strict: bool = option("bool", False)
 
@@ -328,6 +343,7 @@ _OTHER_PARAMETERS = (
     Parameter("ipv6Support", values.flag(True, False), True, False),
     Parameter("metadataAddr", values.matching(_host), METADATA_ADDRESS, "", required=True),
     Parameter("metadataPort", values.port_number, METADATA_PORT, 0, required=True),
+    Parameter("nftablesMarkMask", values.mask_text, values.DEFAULT_MARK_MASK, required=True),
     # The default depends on the version.
     Parameter("nftablesMode", values.one_of({name: name for name in ("auto", "enabled", "disabled")}), ""),
     Parameter("wireguardEnabled", values.flag(True, False), False, False),

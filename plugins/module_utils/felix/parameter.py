@@ -32,22 +32,30 @@ class Parameter(NamedTuple):
         return self.other_name or self.field.lower()
 
 
+class Sign(NamedTuple):
+    """Describes a rule by its chain, and by a text that it contains in each dataplane. The default fits any rule."""
+
+    chain: str
+    iptables: str = ""
+    nftables: str = ""
+
+
 class FelixOption(Option):
     """An option that is detected from Felix's configuration."""
 
     def __init__(self, kind: str, default: Any, spec: Mapping[str, Any], parameter: Parameter | None = None,
-                 since: str = "", sign: tuple[str, str] | None = None) -> None:
+                 since: str = "", sign: Sign | None = None) -> None:
         """``parameter``: None if a function in ``detect/detect.py`` finds the value.
 
         ``since``: the first version of Calico that has the parameter, if a supported one lacks it.
-        ``sign``: a chain, and a text that its rules have only if the option is set. A run that has not read the
+        ``sign``: a rule that exists only if the option is set. A run that has not read the
         FelixConfiguration refuses to remove such rules.
         """
         super().__init__(kind, default, spec, is_detected=True)
         self.parameter, self.since, self.sign = parameter, since, sign
 
 
-def felix_option(kind: str, parameter: Parameter, since: str = "", sign: tuple[str, str] | None = None,
+def felix_option(kind: str, parameter: Parameter, since: str = "", sign: Sign | None = None,
                  **spec: Any) -> Any:
     """Return the field for an option that has the value and the default of one parameter."""
     return FelixOption(kind, parameter.default, spec, parameter, since, sign).field()

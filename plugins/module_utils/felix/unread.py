@@ -13,26 +13,56 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
     describe_missing,
     kinds_read,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import (
+    iptables_chains,
+    nftables_tables,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import replaces_other_dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import Sign
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 
 
-def has_rule(context: RunContext, chain: str, text: str = "") -> bool:
-    """Return whether a chain has a rule that contains a text, in a family that the run manages."""
-    return any(text in rule for rules in context.rules() for name in context.tables if name in rules.dump.tables
-               for rule in rules.dump.tables[name].chains.get(chain, ()))
+def has_rule(options: CalicoOptions, context: RunContext, sign: Sign) -> bool:
+    """Return whether the node has such a rule, in a family and a dataplane that the run manages."""
+    is_both = replaces_other_dataplane(options, context.node)
+    [table] = context.tables
+    if options.nftables or is_both:
+        chain = names.nft_chain(table, sign.chain)
+        if any(sign.nftables in rule for content in nftables_tables(context.node, context.families())
+               for rule in content.chains.get(chain, NftChain()).rules):
+            return True
+    if options.nftables:
+        tables = iptables_chains(context, table) if is_both else []
+    else:
+        tables = [rules.dump.tables[table].chains for rules in context.rules() if table in rules.dump.tables]
+    return any(sign.iptables in rule for chains in tables for rule in chains.get(sign.chain, ()))
+
+
+def set_members(options: CalicoOptions, context: RunContext, set_id: str) -> set[str]:
+    """Return the members of a set in the same families and dataplanes."""
+    node, is_both = context.node, replaces_other_dataplane(options, context.node)
+    set_names = [names.set_name(family, set_id) for family in context.families()]
+    members: set[str] = set()
+    if options.nftables or is_both:
+        members.update(*(table.sets[name].elements for table in nftables_tables(node, context.families())
+                         for name in set_names if name in table.sets))
+    if not options.nftables or is_both:
+        members.update(*(ipset.members for ipset in node.sets(set_names, needed=not options.nftables).values()))
+    return members
 
 
 def refuse_loss(options: CalicoOptions, context: RunContext, option: str, objects: Sequence[Any],
-                kinds: Sequence[str], sign: tuple[str, str], consequence: str) -> None:
+                kinds: Sequence[str], sign: Sign, consequence: str) -> None:
     """Raise ``MissingKindError`` if none of the kinds was read, and the node has rules that come from them.
 
-    ``option``: the option that has the objects, unless they are from the cluster file. ``sign``: chain and text of
-    such a rule, for :func:`has_rule`.
+    ``option``: the option that has the objects, unless they are from the cluster file. ``sign``: such a rule.
     """
     if options.state != "present" or options.allow_empty or not kinds_read(objects).isdisjoint(kinds):
         return
-    if has_rule(context, *sign):
+    if has_rule(options, context, sign):
         source = f"cluster: {options.cluster}" if options.cluster else f"{option}: the list"
         raise MissingKindError(describe_missing(source, kinds[:1]), consequence)
 

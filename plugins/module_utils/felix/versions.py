@@ -24,6 +24,7 @@ _NEWEST_PATCH = 999
 
 #: The first (minor, patch) with a change, for each minor version that received it in a patch. Later minors have it too.
 _POSTROUTING_JUMP_LAST = ((28, 2), (29, 0))
+_MASQUERADE_COLON = ((30, 7), (31, 4), (32, 0))
 _NETWORK_POOLS = ((31, 6), (32, 1), (33, 0))
 
 
@@ -53,6 +54,14 @@ class CalicoVersion(NamedTuple):
     reserved_mark_bits: int
     #: WireGuard can be enabled for IPv6.
     has_wireguard_ipv6: bool
+    #: It has the nftables dataplane.
+    has_nftables: bool
+    #: NFTablesMode has the value Auto, which is the default.
+    follows_kube_proxy: bool
+    #: NftablesMarkMask also counts if Auto has selected nftables.
+    auto_uses_nftables_mask: bool
+    #: nftables: Felix writes a colon before the ports of ``masquerade``.
+    masquerade_colon: bool
 
     def no_endpoint_mark(self, mark_mask: int, wireguard: bool = False) -> Mark:
         """Return the mark of packets that come from no Calico endpoint: the lowest endpoint bit.
@@ -82,6 +91,10 @@ def calico_version(text: str) -> CalicoVersion:
         bpf_ipv6_sets=minor < 28,
         reserved_mark_bits=5 if minor >= 30 else 4,
         has_wireguard_ipv6=minor >= 24,
+        has_nftables=minor >= 29,
+        follows_kube_proxy=minor >= 32,
+        auto_uses_nftables_mask=minor >= 33,
+        masquerade_colon=_has(release, _MASQUERADE_COLON),
     )
 
 

@@ -11,6 +11,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
@@ -66,6 +67,8 @@ class ModuleDefinition(Generic[Params_co]):
     detect: Callable[[Params_co, RunContext, EarlierRuns, Sequence[Any] | None], Detection[Params_co]]
     #: Yield the kinds without which an audit has no verdict. The second argument has the kinds that were read.
     needed_kinds: Callable[[Detection[Params_co], set[str], RunContext], Iterable[str]] = lambda *_arguments: ()
+    #: Return the absent state of a family in a shared nftables table. None if the module shares no table.
+    absent_part: Callable[[str], DesiredPart] | None = None
     #: Without ``allow_empty``, the module refuses to write if a kind has no objects, even if the kind was read.
     refuses_empty: bool = False
     #: Its rules belong to Services and their endpoints, which change all the time.

@@ -10,8 +10,7 @@ from dataclasses import replace
 from typing import Any, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
@@ -29,11 +28,6 @@ def detect_options(module: ModuleDefinition[_Params], params: _Params, context: 
                    objects: Sequence[Any] | None = None) -> Detection[_Params]:
     """Return the parameters with detected values. Raises ``ValueError`` and ``NetfilterError``."""
     if context.options.saves:
-        try:
-            if module.absent_state(IPV4).owned_sets:
-                context.node.all_sets()
-        except BackendError as error:
-            return Detection(params, not_compared=str(error))
         params = replace(params, node_name=params.node_name or context.node.hostname())
     context.read_ahead()
     return module.detect(params, context, earlier, objects)

@@ -15,13 +15,13 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import split_id
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.shared_chains import rank_of
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.modules import calico_host_ips, floating_ip, service_loop_block
 from conformance.cases import shared_folder
 from conformance.saved_rules import read_rules
 from support.calico import MODULES, run, sets, without_kernel_choices
+from support.felix_iptables import syntax
 from support.node import Node, node
 
 #: Chains that belong to one module. The others contain rules that only Felix writes.
@@ -141,7 +141,7 @@ def rules_in_shared_chains(save: str) -> list[tuple[str, str, str]]:
     """Return the table, chain and text of the modules' rules in the shared chains, without rule ids."""
     return [(table, chain, split_id(rule)[0]) for table, chains in sorted(read_rules(save).items())
             for chain in sorted(chains.keys() & SHARED_CHAINS) for rule in chains[chain]
-            if rank_of(chain, rule) is not None]
+            if syntax().rank_of(chain, rule) is not None]
 
 
 def owned_sets(lines: list[str]) -> list[str]:

@@ -8,13 +8,10 @@ from __future__ import annotations
 from typing import Callable
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips import chains as floating_ips
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips import chains as host_ips
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade import chains as masquerade
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import set_name
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import MasqueradeOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops import chains as service_loops
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6, DesiredState
+from support.felix_iptables import floating_ips, host_ips, masquerade, service_loops
 
 MANAGERS: list[tuple[Callable[[str], DesiredState], str, set[str]]] = [
     (masquerade.absent_state, "nat", {"cali-nat-outgoing"}),

@@ -6,21 +6,18 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips import chains as floating_ips
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.objects import read_mappings
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips import chains as host_ips
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade import chains as masquerade
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
     FloatingIPOptions,
     HostIPOptions,
     MasqueradeOptions,
     ServiceLoopOptions,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops import chains as service_loops
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import read_cidrs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, DesiredState, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan, plan_family
+from support.felix_iptables import floating_ips, host_ips, masquerade, service_loops
 
 NAT = """\
 -A PREROUTING -m comment --comment "cali:6gwbT8clXdHdC1b1" -j cali-PREROUTING

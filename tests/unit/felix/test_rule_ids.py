@@ -8,29 +8,33 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import matches
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import desired_state as floating
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.chains import desired_state as hosts
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.chains import desired_state as masq
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
     FloatingIPOptions,
     HostIPOptions,
     MasqueradeOptions,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
-    FelixRule,
-    RulePart,
-    guess_felix_text,
-    join_id,
-    render,
-    rule_ids,
-    split_id,
+    DESTINATION,
+    DROP,
+    IN,
+    OUT,
+    REJECT,
+    SOURCE,
+    Address,
+    Call,
+    Interface,
+    Protocol,
+    Rule,
+    SetMark,
+    Verdict,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import Mark
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_network
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import split_words
+from support.felix_iptables import felix_ids, floating_ips, host_ips, masquerade, syntax
 
 OLD_POOLS = "-m set --match-set cali40masq-ipam-pools src -m set ! --match-set cali40all-ipam-pools dst"
 ACCEPTED = '-m comment --comment "Policy explicitly accepted packet." -m mark --mark 0x10000/0x10000 --jump ACCEPT'
@@ -74,7 +78,7 @@ ACCEPTED = '-m comment --comment "Policy explicitly accepted packet." -m mark --
     ],
 )
 def test_ids_equal_those_of_felix(chain: str, texts: list[str], expected: list[str]) -> None:
-    assert rule_ids(chain, texts) == expected
+    assert felix_ids(chain, texts) == expected
 
 
 @pytest.mark.parametrize(
@@ -106,7 +110,7 @@ def test_ids_of_masquerade_rules(family: str, values: dict[str, Any], expected: 
     pools, _warnings = read_pools(
         [{"cidr": "10.244.0.0/16", "masquerade": True}, {"cidr": "2001:db8:1::/64", "masquerade": True}]
     )
-    state, _warnings = masq(pools, MasqueradeOptions(**values), family)
+    state, _warnings = masquerade.desired_state(pools, MasqueradeOptions(**values), family)
     rules = state.tables["nat"].chains["cali-nat-outgoing"].rules
     assert [split_id(rule)[1] for rule in rules] == expected
 
@@ -114,19 +118,19 @@ def test_ids_of_masquerade_rules(family: str, values: dict[str, Any], expected: 
 @pytest.mark.parametrize(
     ("cidr", "target", "family", "expected"),
     [
-        ("10.96.0.0/17", matches.DROP, IPV4, "P39I-iOWKGc9EBjR"),
-        ("10.96.0.0/17", matches.reject(IPV4), IPV4, "r0FKi0wcJa_YTQNM"),
-        ("fd5f::/119", matches.DROP, IPV6, "8u27XWm-oNgM46vc"),
+        ("10.96.0.0/17", DROP, IPV4, "P39I-iOWKGc9EBjR"),
+        ("10.96.0.0/17", REJECT, IPV4, "r0FKi0wcJa_YTQNM"),
+        ("fd5f::/119", DROP, IPV6, "8u27XWm-oNgM46vc"),
     ],
 )
-def test_ids_of_blocked_ranges(cidr: str, target: RulePart, family: str, expected: str) -> None:
-    rule = FelixRule((matches.destination(cidr, cidr), target))
-    assert rule_ids("cali-cidr-block", [rule.felix_text()]) == [expected]
+def test_ids_of_blocked_ranges(cidr: str, target: Verdict, family: str, expected: str) -> None:
+    rule = Rule((Address(DESTINATION, cidr, cidr),), target)
+    assert felix_ids("cali-cidr-block", [syntax().felix_text(rule)]) == [expected]
     assert parse_network(cidr).family == family
 
 
 def test_id_of_the_metadata_rule() -> None:
-    state, _warnings = floating([], FloatingIPOptions(metadata_address="10.0.0.1:1234"), IPV4)
+    state, _warnings = floating_ips.desired_state([], FloatingIPOptions(metadata_address="10.0.0.1:1234"), IPV4)
     shared = state.tables["nat"].shared_chains[0]
     assert shared.add_ids([ranked.rule for ranked in shared.rules])[1] == (
         '-d 169.254.169.254/32 -p tcp -m comment --comment "cali:tHOkDa2Fvy8wABlv" -m multiport --dports 80 '
@@ -135,7 +139,7 @@ def test_id_of_the_metadata_rule() -> None:
 
 
 def test_ids_of_the_chains_for_ipvs_mode() -> None:
-    state, _warnings = hosts([], HostIPOptions(forward_check=True, calico_version="3.29"), IPV4)
+    state, _warnings = host_ips.desired_state([], HostIPOptions(forward_check=True, calico_version="3.29"), IPV4)
     rules = state.tables["filter"].chains["cali-forward-check"].rules
     assert [split_id(rule)[1] for rule in rules] == [
         "Pbldlb4FaULvpdD8",
@@ -144,49 +148,39 @@ def test_ids_of_the_chains_for_ipvs_mode() -> None:
         "jmhU0ODogX-Zfe5g",
     ]
     # Matches that only other chains of Felix have.
-    none = Mark(0x100000, 0xFFF00000)
     forward = [
         "-m mark ! --mark 0x100000/0xfff00000 --jump cali-from-endpoint-mark",
-        FelixRule((matches.out_interface("cali+"), matches.jump("cali-to-wl-dispatch"))).felix_text(),
+        syntax().felix_text(Rule((Interface(OUT, "cali", True),), Call("cali-to-wl-dispatch"))),
         "--jump cali-to-hep-forward",
         "--jump MARK --set-mark 0/0xfff00000",
         ACCEPTED,
     ]
-    assert rule_ids("cali-forward-endpoint-mark", forward) == [
+    assert felix_ids("cali-forward-endpoint-mark", forward) == [
         "O0SmFDrnm7KggWqW",
         "aFl0WFKRxDqj8oA6",
         "AZKVrO3i_8cLai5f",
         "96HaP1sFtb-NYoYA",
         "VxO6hyNWz62YEtul",
     ]
-    assert state.tables["filter"].chains["cali-set-endpoint-mark"].rules[-1].endswith(matches.set_mark(none).saved)
+    assert state.tables["filter"].chains["cali-set-endpoint-mark"].rules[-1].endswith("--set-xmark 0x100000/0xfff00000")
 
 
 def test_rule_has_a_text_for_felix_and_one_for_iptables_save() -> None:
-    rule = FelixRule(
-        (
-            matches.destination_ports("80,443"),
-            matches.protocol("tcp"),
-            matches.out_interface("eth+"),
-            matches.in_interface("cali+"),
-            matches.destination("10.0.0.0/8", "10.0.0.0/8"),
-            matches.source("10.0.0.0/8", "10.0.0.0/8"),
-            matches.set_mark(Mark(0x200000, 0xFFE00000)),
-        ),
-        "who?",
-    )
-    assert rule.felix_text() == (
-        '-m comment --comment "who?" -m multiport --destination-ports 80,443 -p tcp --out-interface eth+ '
+    rule = Rule((Protocol("tcp", ((80, 80), (443, 443))), Interface(OUT, "eth", True), Interface(IN, "cali", True),
+                 Address(DESTINATION, "10.0.0.0/8", "10.0.0.0/8"), Address(SOURCE, "10.0.0.0/8", "10.0.0.0/8")),
+                SetMark(Mark(0x200000, 0xFFE00000)), "who?")
+    assert syntax().felix_text(rule) == (
+        '-m comment --comment "who?" -p tcp -m multiport --destination-ports 80,443 --out-interface eth+ '
         "--in-interface cali+ --destination 10.0.0.0/8 --source 10.0.0.0/8 --jump MARK --set-mark 0x200000/0xffe00000"
     )
-    assert render("cali-x", [rule], with_ids=False) == [
+    assert [syntax().listed_text(rule)] == [
         '-s 10.0.0.0/8 -d 10.0.0.0/8 -i cali+ -o eth+ -p tcp -m comment --comment "who?" -m multiport --dports 80,443 '
         "-j MARK --set-xmark 0x200000/0xffe00000"
     ]
-    [with_id] = render("cali-x", [rule], with_ids=True)
-    assert with_id == rule.saved_text(rule_ids("cali-x", [rule.felix_text()])[0])
+    [with_id] = syntax().rules("cali-x", [rule])
+    assert with_id == syntax().listed_text(rule, felix_ids("cali-x", [syntax().felix_text(rule)])[0])
     assert split_words(with_id)[10:14] == [("-m", False), ("comment", False), ("--comment", False), (
-        f"cali:{rule_ids('cali-x', [rule.felix_text()])[0]}", True)]
+        f"cali:{felix_ids('cali-x', [syntax().felix_text(rule)])[0]}", True)]
 
 
 @pytest.mark.parametrize(
@@ -201,19 +195,19 @@ def test_rule_has_a_text_for_felix_and_one_for_iptables_save() -> None:
         ("-j X", "-j X", ""),
     ],
 )
-def test_split_id_finds_only_rule_ids(saved: str, bare: str, rule_id: str) -> None:
+def test_split_id_finds_only_felix_ids(saved: str, bare: str, rule_id: str) -> None:
     assert split_id(saved) == (bare, rule_id)
 
 
 def test_join_id_puts_the_id_where_iptables_save_prints_it() -> None:
-    assert join_id("! -s 10.0.0.0/8 -o eth0 -p udp -m udp -j X", "a") == (
+    assert syntax().join_id("! -s 10.0.0.0/8 -o eth0 -p udp -m udp -j X", "a") == (
         '! -s 10.0.0.0/8 -o eth0 -p udp -m comment --comment "cali:a" -m udp -j X'
     )
-    assert join_id("-j X", "a") == '-m comment --comment "cali:a" -j X'
+    assert syntax().join_id("-j X", "a") == '-m comment --comment "cali:a" -j X'
 
 
 def test_guess_felix_text() -> None:
-    assert guess_felix_text("-i cali+ -m mark --mark 0x0/0x10000 -g cali-x") == (
+    assert syntax().guess_felix_text("-i cali+ -m mark --mark 0x0/0x10000 -g cali-x") == (
         "--in-interface cali+ -m mark --mark 0/0x10000 --goto cali-x"
     )
-    assert guess_felix_text("-j MARK --set-xmark 0x0/0x1a0000") == "--jump MARK --set-mark 0/0x1a0000"
+    assert syntax().guess_felix_text("-j MARK --set-xmark 0x0/0x1a0000") == "--jump MARK --set-mark 0/0x1a0000"

@@ -8,20 +8,13 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips import chains as floating_ips
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips import chains as host_ips
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade import chains as masquerade
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
     CalicoOptions,
     FloatingIPOptions,
     MasqueradeOptions,
     ServiceLoopOptions,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
-    split_id,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops import chains as service_loops
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.shared_chains import jump_to
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
     APPEND,
     HEAD,
@@ -29,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
     LAST,
     Jump,
 )
+from support.felix_iptables import floating_ips, host_ips, masquerade, service_loops, syntax
 
 #: What each manager contributes to shared chains.
 SHARED = [shared for state in (masquerade.absent_state(IPV4), floating_ips.absent_state(IPV4),
@@ -88,17 +82,17 @@ def test_every_manager_knows_the_ranks_of_all_rules(name: str, rule: str, rank: 
     ],
 )
 def test_jumps_stand_where_felix_puts_them(name: str, options: dict[str, Any], position: str, rule_id: str) -> None:
-    jump = jump_to(name, CalicoOptions(**options))
+    jump = syntax(CalicoOptions(**options)).jump_to(name)
     assert jump.parent == name[len("cali-"):]
     assert (jump.position, jump.rule) == (position, f'-m comment --comment "cali:{rule_id}" -j {name}')
-    bare = jump_to(name, CalicoOptions(rule_hashes=False, **options))
+    bare = syntax(CalicoOptions(rule_hashes=False, **options)).jump_to(name)
     assert (bare.position, bare.rule) == (position, f"-j {name}")
 
 
 def test_postrouting_jump_of_bpf_dataplane_follows_the_insert_mode() -> None:
-    jump = jump_to("cali-POSTROUTING", MasqueradeOptions(dataplane="bpf"))
+    jump = syntax(MasqueradeOptions(dataplane="bpf")).jump_to("cali-POSTROUTING")
     assert jump == Jump("POSTROUTING", '-m comment --comment "cali:O3lYWMrLQYEMJtB5" -j cali-POSTROUTING', HEAD)
-    assert jump_to("cali-POSTROUTING", MasqueradeOptions(dataplane="bpf", insert_mode="append")).position == APPEND
+    assert syntax(MasqueradeOptions(dataplane="bpf", insert_mode="append")).jump_to("cali-POSTROUTING").position == APPEND
 
 
 def test_rule_ids_depend_on_the_loopback_rule_of_the_bpf_dataplane() -> None:

@@ -14,7 +14,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names as felix_names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import split_id
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import FIREWALL, MARK_DROP
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import has_kubelet_chains
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (

@@ -11,23 +11,32 @@ Felix's default.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from typing import Any, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects, node_name_of
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.dataplane import (
+    Clues,
+    dataplane_with_rules,
+    detect_dataplane,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import in_nftables
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import (
     LOCAL_SOURCES,
     Configuration,
     Setting,
     of_cluster,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import FIP_DNAT
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
+    BPF,
     METADATA_ADDRESS,
     METADATA_PORT,
+    NFTABLES,
     CalicoOptions,
     FloatingIPOptions,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import Sign
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import (
     has_rule,
     options_set_by_task,
@@ -39,8 +48,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions impor
     supported_version,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS, describe
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
@@ -48,31 +58,52 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition
 
 #: kube-proxy creates this interface in IPVS mode.
 _IPVS_INTERFACE = "kube-ipvs0"
+#: The options whose parameters Felix ignores in nftables.
+_ONLY_IPTABLES = ("insert_mode", "max_ipset_size")
+_BPF_WITH_NFTABLES = ("Felix uses eBPF together with nftables. Its rules are in the nftables table calico, and this "
+                      "module has the rules of the eBPF dataplane only for iptables")
 
 _Options = TypeVar("_Options", bound=CalicoOptions)
 
 
-def detect(options: _Options, context: RunContext, earlier: EarlierRuns,
+def detect(absent_rules: Callable[[str], ManagerRules], options: _Options, context: RunContext, earlier: EarlierRuns,
            objects: Sequence[Any] | None = None) -> Detection[_Options]:
     """Detect the options that have no value. Raises ``ValueError`` and ``NetfilterError``."""
+    absent = [absent_rules(family) for family in FAMILIES]
     if not options.has_desired_state:
-        return Detection(options)
+        if "dataplane" in options.unset:
+            options = options.with_detected({"dataplane": dataplane_with_rules(context, absent)})
+        return Detection(options, table=_table(options))
     warnings: list[str] = []
     node, on_node = context.node, options.state == "present" and not options.saves
     felix = node.programs(FELIX_PROGRAMS)
-    if felix and not options.takeover and "calico" in node.table_names():
-        return Detection(options, {}, not_compared=f"{describe(felix)} in nftables mode. Its rules are in the nftables "
-                                                   "table calico, and this module manages those of iptables mode")
     local = node.read(LOCAL_SOURCES)
     objects = cluster_objects(options, objects, warnings)
     node_name = node_name_of(options.node_name or Configuration(local, warnings).read("felixhostname").value
                              or node.hostname())
     configuration = Configuration([*local, *of_cluster(objects or (), node_name, warnings)], warnings)
-    found = _settings(options, configuration, node, warnings)
+    found: dict[str, Setting] = {}
+    if "calico_version" in options.unset:
+        found["calico_version"] = _version(configuration, warnings)
+        options = options.with_detected({"calico_version": found["calico_version"].value})
+    if "dataplane" in options.unset:
+        knows_version = "calico_version" not in found or found["calico_version"].source != "default"
+        clues = Clues(configuration.read("nftablesmode"), knows_version, earlier, absent)
+        bpf, dataplane = configuration.read("bpfenabled"), detect_dataplane(options, context, clues)
+        if bpf.value == BPF and dataplane.value == NFTABLES and in_nftables(node).of_felix and not options.takeover:
+            return Detection(options, {}, not_compared=_BPF_WITH_NFTABLES)
+        found["dataplane"] = bpf if bpf.value == BPF or not _is_news(dataplane, node) else dataplane
+        options = options.with_detected({"dataplane": found["dataplane"].value})
+    if options.saves and not options.nftables and absent[0].owned_sets:
+        try:
+            node.all_sets()
+        except BackendError as error:
+            return Detection(options, not_compared=str(error))
+    found.update(_settings(options, configuration, node, warnings))
     is_enabled = isinstance(options, FloatingIPOptions) and (
         found["enabled"].value if "enabled" in found else options.enabled)
     if "enabled" in found and not is_enabled and on_node and (options.takeover or not felix):
-        found["enabled"] = _keep_floating_ips(found["enabled"], context, earlier, warnings)
+        found["enabled"] = _keep_floating_ips(found["enabled"], options, context, earlier, warnings)
     explicit = [*(["enabled"] if is_enabled else ()), *options_set_by_task(options)]
     if options.cluster is not None:
         # An option that a task has set may be reset. But ``enabled`` is also explicit if an object has set it.
@@ -82,15 +113,25 @@ def detect(options: _Options, context: RunContext, earlier: EarlierRuns,
     values = {name: setting.value for name, setting in found.items()}
     return Detection(options.with_detected({"node_name": node_name, **values}),
                      {name: setting._asdict() for name, setting in found.items()}, warnings, objects=objects,
-                     explicit=explicit)
+                     table=_table(options), explicit=explicit)
 
 
-def _keep_floating_ips(disabled: Setting, context: RunContext, earlier: EarlierRuns, warnings: list[str]) -> Setting:
+def _table(options: CalicoOptions) -> str:
+    return names.TABLE if options.nftables else ""
+
+
+def _is_news(dataplane: Setting, node: NodeState) -> bool:
+    """Return whether the choice between iptables and nftables needs a reason."""
+    return dataplane.value == NFTABLES or names.TABLE in node.table_names()
+
+
+def _keep_floating_ips(disabled: Setting, options: CalicoOptions, context: RunContext, earlier: EarlierRuns,
+                       warnings: list[str]) -> Setting:
     """Keep floating IPs enabled on a node that already has them, until a task sets ``enabled``."""
     if earlier.params.get("enabled"):
         source = "last-applied configuration"
     elif "enabled" not in earlier.explicit and not earlier.params and disabled.source == "default" and has_rule(
-            context, FIP_DNAT):
+            options, context, Sign(names.FIP_DNAT)):
         source = "rules on the node"
     else:
         return disabled
@@ -103,18 +144,26 @@ def _settings(options: CalicoOptions, configuration: Configuration, node: NodeSt
               warnings: list[str]) -> dict[str, Setting]:
     """Return the settings of the options that have no value."""
     settings: dict[str, Setting] = {}
-    if "calico_version" in options.unset:
-        # Other options depend on it.
-        settings["calico_version"] = _version(configuration, warnings)
-        options = replace(options, calico_version=settings["calico_version"].value)
     for name, derive in _DERIVED.items():
         if name in options.unset:
             settings[name] = derive(configuration, options, node)
     for name, entry in options.felix_table().items():
+        is_ignored = options.nftables and name in _ONLY_IPTABLES
         if name in options.unset and entry.parameter:
-            settings[name] = (configuration.read(entry.parameter.name) if options.supports(entry)
-                              else Setting(entry.default, "default"))
+            settings[name] = (configuration.read(_parameter_for(entry.parameter.name, options, configuration))
+                              if options.supports(entry) and not is_ignored else Setting(entry.default, "default"))
+        elif is_ignored and getattr(options, name) != entry.default:
+            warnings.append(f"{name}: {short_repr(getattr(options, name))} has no effect in the dataplane nftables")
     return settings
+
+
+def _parameter_for(name: str, options: CalicoOptions, configuration: Configuration) -> str:
+    """Return the parameter that Felix reads in this dataplane in place of one for iptables."""
+    if name != "iptablesmarkmask" or not options.nftables:
+        return name
+    version = options.version
+    is_automatic = version.follows_kube_proxy and configuration.read("nftablesmode").value != "enabled"
+    return name if is_automatic and not version.auto_uses_nftables_mask else "nftablesmarkmask"
 
 
 def _version(configuration: Configuration, warnings: list[str]) -> Setting:

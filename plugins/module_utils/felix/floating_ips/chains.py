@@ -12,29 +12,33 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import matches, names, shared_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import one_table
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names, shared_chains
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules, RuleChain
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.objects import FloatingIP
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import FloatingIPOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import FelixRule, render
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    IPV4,
-    Chain,
-    DesiredState,
-    SharedChain,
-    Tables,
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
+    DESTINATION,
+    SOURCE,
+    Address,
+    Dnat,
+    Rule,
+    Snat,
+    jump,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, DesiredState, Tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS
 
 _OWNED_CHAINS = frozenset((names.FIP_DNAT, names.FIP_SNAT))
 
-_external = re.compile(r"-d ([0-9a-fA-F.:]+)/\d+ ").search
-_internal = re.compile(r" --to-destination ([0-9a-fA-F.:]+)(?: |$)").search
+# These read the rules of both dataplanes.
+_external = re.compile(r"(?:-d|daddr) ([0-9a-fA-F.:]+)(?:/\d+)? ").search
+_internal = re.compile(r" (?:--to-destination|dnat to) ([0-9a-fA-F.:]+)(?: |$)").search
 
 
-def desired_state(floating_ips: Iterable[FloatingIP], options: FloatingIPOptions,
-                  family: str) -> tuple[DesiredState, list[str]]:
+def desired_rules(floating_ips: Iterable[FloatingIP], options: FloatingIPOptions,
+                  family: str) -> tuple[ManagerRules, list[str]]:
     """Return the desired state of one family, and warnings. ``floating_ips``: those of this node."""
     of_family = [one for one in floating_ips if one.internal.family == family]
     enabled = [one for one in of_family if options.enabled or one.openstack]
@@ -48,18 +52,18 @@ def desired_state(floating_ips: Iterable[FloatingIP], options: FloatingIPOptions
     warnings += _conflicts(enabled, dnat, snat)
     if snat and not options.random_fully:
         warnings.append(f"{family}: the installed iptables does not support --random-fully; translating without it")
-    to_dnat, to_snat = FelixRule((matches.jump(names.FIP_DNAT),)), FelixRule((matches.jump(names.FIP_SNAT),))
+    to_dnat, to_snat = jump(names.FIP_DNAT), jump(names.FIP_SNAT)
     if options.bpf:  # the eBPF dataplane translates the destination itself
-        chains, shared = [_snat_chain(snat, options, family)], _shared(options, to_snat=to_snat)
+        chains, shared = [_snat_chain(snat, options, family)], _shared(to_snat=to_snat)
     else:
-        chains = [_dnat_chain(dnat, options, family), _snat_chain(snat, options, family)]
-        shared = _shared(options, to_dnat, to_snat, _metadata_rule(options) if family == IPV4 else None)
-    return one_table(family, "nat", _OWNED_CHAINS, chains, shared), warnings
+        chains = [_dnat_chain(dnat, family), _snat_chain(snat, options, family)]
+        shared = _shared(to_dnat, to_snat, _metadata_rule(options) if family == IPV4 else None)
+    return ManagerRules(family, "nat", _OWNED_CHAINS, chains, shared), warnings
 
 
-def absent_state(family: str, options: FloatingIPOptions | None = None) -> DesiredState:
+def absent_rules(family: str) -> ManagerRules:
     """Return the absent state of one family."""
-    return one_table(family, "nat", _OWNED_CHAINS, shared=_shared(options or FloatingIPOptions()))
+    return ManagerRules(family, "nat", _OWNED_CHAINS, shared=_shared())
 
 
 def aggregate(floating_ips: Iterable[FloatingIP]) -> tuple[dict[str, str], dict[str, str]]:
@@ -82,6 +86,12 @@ def stale_flows(current: Tables, desired: DesiredState) -> list[FlowSelector]:
     before = current["nat"].chains.get(names.FIP_DNAT, ()) if "nat" in current else ()
     after = desired.tables["nat"].chains.get(names.FIP_DNAT) if "nat" in desired.tables else None
     return stale_flows_between(before, after.rules if after else (), desired.family)
+
+
+def stale_table_flows(family: str, before: NftTable, after: NftTable) -> list[FlowSelector]:
+    """Return the same selectors for the table ``calico`` before and after a change."""
+    old, new = (table.chains.get(names.nft_chain("nat", names.FIP_DNAT), NftChain()) for table in (before, after))
+    return stale_flows_between(old.rules, new.rules, family)
 
 
 def stale_flows_between(before: Iterable[str], after: Iterable[str], family: str) -> list[FlowSelector]:
@@ -123,33 +133,29 @@ def _conflicts(floating_ips: Iterable[FloatingIP], dnat: dict[str, str], snat: d
     return warnings
 
 
-def _dnat_chain(dnat: dict[str, str], options: FloatingIPOptions, family: str) -> Chain:
-    rules = [FelixRule((matches.destination(external, f"{external}/{BITS[family]}"), matches.dnat(internal)))
-             for external, internal in dnat.items()]
-    return Chain(names.FIP_DNAT, render(names.FIP_DNAT, rules, options.rule_hashes))
+def _dnat_chain(dnat: dict[str, str], family: str) -> RuleChain:
+    return RuleChain(names.FIP_DNAT, [Rule((_address(DESTINATION, external, family),), Dnat(internal))
+                                      for external, internal in dnat.items()])
 
 
-def _snat_chain(snat: dict[str, str], options: FloatingIPOptions, family: str) -> Chain:
-    rules = []
-    for internal, external in snat.items():
-        saved = f"{internal}/{BITS[family]}"
-        rules.append(FelixRule((matches.destination(internal, saved), matches.source(internal, saved),
-                                matches.snat(external, None, options.random_snat))))
-    return Chain(names.FIP_SNAT, render(names.FIP_SNAT, rules, options.rule_hashes))
+def _snat_chain(snat: dict[str, str], options: FloatingIPOptions, family: str) -> RuleChain:
+    random_fully = options.random_snat
+    return RuleChain(names.FIP_SNAT, [
+        Rule((_address(DESTINATION, internal, family), _address(SOURCE, internal, family)),
+             Snat(external, None, random_fully)) for internal, external in snat.items()])
 
 
-def _shared(options: FloatingIPOptions, to_dnat: FelixRule | None = None, to_snat: FelixRule | None = None,
-            metadata: FelixRule | None = None) -> list[SharedChain]:
-    prerouting = {shared_chains.PREROUTING_FIP: to_dnat, shared_chains.PREROUTING_METADATA: metadata}
-    return [shared_chains.shared_chain(names.PREROUTING, prerouting, options),
-            shared_chains.shared_chain(names.OUTPUT, {shared_chains.OUTPUT_FIP: to_dnat}, options),
-            shared_chains.shared_chain(names.POSTROUTING, {shared_chains.POSTROUTING_FIP: to_snat}, options)]
+def _address(side: str, address: str, family: str) -> Address:
+    return Address(side, address, f"{address}/{BITS[family]}")
 
 
-def _metadata_rule(options: FloatingIPOptions) -> FelixRule | None:
+def _shared(to_dnat: Rule | None = None, to_snat: Rule | None = None,
+            metadata: Rule | None = None) -> dict[str, dict[int, Rule | None]]:
+    return {names.PREROUTING: {shared_chains.PREROUTING_FIP: to_dnat, shared_chains.PREROUTING_METADATA: metadata},
+            names.OUTPUT: {shared_chains.OUTPUT_FIP: to_dnat},
+            names.POSTROUTING: {shared_chains.POSTROUTING_FIP: to_snat}}
+
+
+def _metadata_rule(options: FloatingIPOptions) -> Rule | None:
     """Return the rule that leads to OpenStack's metadata server, None without the option."""
-    if not options.metadata_address:
-        return None
-    return FelixRule((matches.protocol("tcp"), matches.destination_ports("80"),
-                      matches.destination(shared_chains.METADATA_SERVER, shared_chains.METADATA_SERVER),
-                      matches.dnat(options.metadata_target())))
+    return Rule(shared_chains.TO_METADATA_SERVER, Dnat(options.metadata_target())) if options.metadata_address else None

@@ -18,33 +18,33 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import WORKLOAD_KINDS
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import inline_mistakes
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.definition import calico_module
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
-    absent_state,
-    desired_state,
+    absent_rules,
+    desired_rules,
     stale_flows,
+    stale_table_flows,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.objects import (
     node_address_warnings,
     read_endpoints,
     read_mappings,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import FIP_SNAT
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import FloatingIPOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import Sign
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import refuse_loss
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, ModuleDefinition
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
 
 
-def build(options: FloatingIPOptions, objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
-    """Return the states for the module's options. Raises ``ValueError`` for invalid input.
+def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, context: RunContext) -> Manager:
+    """Return the rules for the module's options. Raises ``ValueError`` for invalid input.
 
     ``objects``: those in the cluster file, if the caller has read them.
     """
-    options.check()
     warnings: list[str] = []
     endpoints = options.objects
     cluster = ClusterFile.of(options)
@@ -61,19 +61,18 @@ def build(options: FloatingIPOptions, objects: Sequence[Any] | None, context: Ru
     warnings += [*inline_mistakes("objects", options.objects or ()),
                  *node_address_warnings(floating_ips, context.node.addresses())]
 
-    def desired(family: str, random_fully: bool) -> tuple[DesiredState, list[str]]:
-        return desired_state(floating_ips, replace(options, random_fully=random_fully), family)
+    def desired(family: str, random_fully: bool) -> tuple[ManagerRules, list[str]]:
+        return desired_rules(floating_ips, replace(options, random_fully=random_fully), family)
 
-    provider = state_provider(context.node, options.families, desired, lambda family: absent_state(family, options),
-                              [*warnings, *object_warnings])
-    return provider._replace(stale_flows=stale_flows) if options.conntrack_cleanup else provider
+    manager = Manager(desired, absent_rules, [*warnings, *object_warnings])
+    return manager._replace(stale_flows=(stale_flows, stale_table_flows)) if options.conntrack_cleanup else manager
 
 
 def _refuse_loss(options: FloatingIPOptions, objects: Sequence[Any], context: RunContext) -> None:
     # If floating IPs are disabled, only the virtual machines of OpenStack have any.
     if options.enabled or options.metadata_address:
         refuse_loss(options, context, "objects", objects, WORKLOAD_KINDS if options.enabled else ("WorkloadEndpoint",),
-                    (FIP_SNAT, ""), "This run would remove all floating IPs of this node")
+                    Sign(FIP_SNAT), "This run would remove all floating IPs of this node")
 
 
 def needed_kinds(found: Detection[FloatingIPOptions], read: set[str], _context: RunContext) -> Iterator[str]:
@@ -82,5 +81,5 @@ def needed_kinds(found: Detection[FloatingIPOptions], read: set[str], _context: 
         yield "Pod"
 
 
-FLOATING_IP = ModuleDefinition(
-    "floating_ip", FloatingIPOptions, ("nat",), build, absent_state, detect, needed_kinds)
+FLOATING_IP = calico_module(
+    "floating_ip", FloatingIPOptions, read_manager, absent_rules, needed_kinds=needed_kinds)

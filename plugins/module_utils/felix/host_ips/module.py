@@ -8,18 +8,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.chains import absent_state, desired_state
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.definition import calico_module
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.chains import absent_rules, desired_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import HostIPOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
 
 
-def build(options: HostIPOptions, _objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
-    """Return the states for the module's options. Raises ``ValueError`` for invalid input."""
-    options.check()
+def read_manager(options: HostIPOptions, _objects: Sequence[Any] | None, context: RunContext) -> Manager:
+    """Return the rules for the module's options. Raises ``ValueError`` for invalid input."""
     if options.addresses is not None:
         addresses = [(one["address"], one["interface"]) for one in options.addresses]
     elif options.state == "rendered" or options.saves:
@@ -27,10 +24,9 @@ def build(options: HostIPOptions, _objects: Sequence[Any] | None, context: RunCo
         raise ValueError(f"addresses: {what} reads nothing from the node; give the addresses")
     else:
         addresses = [(route.address, route.interface) for route in context.node.local_routes()]
-    return state_provider(
-        context.node, options.families,
-        lambda family, _random_fully: desired_state(addresses, options, family), absent_state)
+    return Manager(
+        lambda family, _random_fully: desired_rules(addresses, options, family), absent_rules)
 
 
-CALICO_HOST_IPS = ModuleDefinition(
-    "calico_host_ips", HostIPOptions, ("filter",), build, absent_state, detect)
+CALICO_HOST_IPS = calico_module(
+    "calico_host_ips", HostIPOptions, read_manager, absent_rules)

@@ -10,19 +10,32 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import matches, names, shared_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import net_set, one_table
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names, shared_chains
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import (
+    AddressSet,
+    ManagerRules,
+    RuleChain,
+    net_set,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import MasqueradeOptions, NatOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import FelixRule, RulePart, render
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    IPV4,
-    Chain,
-    DesiredSet,
-    DesiredState,
-    SharedChain,
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
+    DESTINATION,
+    OUT,
+    RETURN,
+    SOURCE,
+    InSet,
+    Interface,
+    Marked,
+    Match,
+    Ports,
+    Protocol,
+    Rule,
+    Snat,
+    jump,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Network
 
 _OWNED_CHAINS = frozenset((names.NAT_OUTGOING,))
@@ -31,28 +44,23 @@ _OWNED_SET_IDS = (names.MASQ_POOLS, names.NETWORK_POOLS, names.ALL_POOLS)
 _OLD_SETS = frozenset(("felix-masq-ipam-pools", "felix-all-ipam-pools"))
 
 
-def desired_state(pools: Iterable[Pool], options: MasqueradeOptions, family: str,
-                  hosts: Sequence[Network] = ()) -> tuple[DesiredState, list[str]]:
+def desired_rules(pools: Iterable[Pool], options: MasqueradeOptions, family: str,
+                  hosts: Sequence[Network] = ()) -> tuple[ManagerRules, list[str]]:
     """Return the desired state of one family, and warnings.
 
-    ``hosts``: the addresses of the cluster's hosts, for the option ``exclusions``. Raises ``ValueError`` if an IP set
-    has more members than fit.
+    ``hosts``: the addresses of the cluster's hosts, for the option ``exclusions``.
     """
     family_pools = [pool for pool in pools if pool.network.family == family]
     active = any(pool.masquerade for pool in family_pools)
-    rules = _rules(options, family) if active else []
-    chain = Chain(names.NAT_OUTGOING, render(names.NAT_OUTGOING, rules, options.rule_hashes))
-    postrouting = _postrouting(options, _loopback_rule(options), FelixRule((matches.jump(names.NAT_OUTGOING),)))
-    sets = _sets(family_pools, options, family, hosts)
-    state = one_table(family, "nat", _OWNED_CHAINS, [chain], [postrouting], sets,
-                      _owned_sets(family, options.excludes_hosts))
-    return state, _warnings(options, family, active, hosts)
+    chain = RuleChain(names.NAT_OUTGOING, _rules(options, family) if active else [])
+    rules = ManagerRules(family, "nat", _OWNED_CHAINS, [chain], _shared(_loopback_rule(options), jump(chain.name)),
+                         _sets(family_pools, options, family, hosts), _owned_sets(family, options.excludes_hosts))
+    return rules, _warnings(options, family, active, hosts)
 
 
-def absent_state(family: str, options: NatOptions | None = None) -> DesiredState:
+def absent_rules(family: str) -> ManagerRules:
     """Return the absent state of one family, without the chains and sets of any Calico version."""
-    return one_table(family, "nat", _OWNED_CHAINS, shared=[_postrouting(options or NatOptions())],
-                     owned_sets=_owned_sets(family, all_hosts=True))
+    return ManagerRules(family, "nat", _OWNED_CHAINS, shared=_shared(), owned_sets=_owned_sets(family, all_hosts=True))
 
 
 def _owned_sets(family: str, all_hosts: bool) -> frozenset[str]:
@@ -78,23 +86,21 @@ def _warnings(options: MasqueradeOptions, family: str, active: bool, hosts: Sequ
     return warnings
 
 
-def _postrouting(options: NatOptions, loopback: FelixRule | None = None,
-                 outgoing: FelixRule | None = None) -> SharedChain:
-    rules = {shared_chains.POSTROUTING_LOOPBACK: loopback, shared_chains.POSTROUTING_OUTGOING: outgoing}
-    return shared_chains.shared_chain(names.POSTROUTING, rules, options)
+def _shared(loopback: Rule | None = None, outgoing: Rule | None = None) -> dict[str, dict[int, Rule | None]]:
+    return {names.POSTROUTING: {shared_chains.POSTROUTING_LOOPBACK: loopback,
+                                shared_chains.POSTROUTING_OUTGOING: outgoing}}
 
 
-def _loopback_rule(options: NatOptions) -> FelixRule | None:
+def _loopback_rule(options: NatOptions) -> Rule | None:
     """Return the rule of the eBPF dataplane for packets that a pod sends to itself through a service."""
     mark = options.version.bpf_loopback
     if mark is None or not options.bpf:
         return None
-    return FelixRule((matches.marked(mark), matches.masquerade(None, options.random_masquerade)),
-                     shared_chains.LOOPBACK_COMMENT)
+    return Rule((Marked(mark),), Snat("", None, options.random_masquerade), shared_chains.LOOPBACK_COMMENT)
 
 
 def _sets(pools: Sequence[Pool], options: MasqueradeOptions, family: str,
-          hosts: Sequence[Network]) -> list[DesiredSet]:
+          hosts: Sequence[Network]) -> list[AddressSet]:
     if options.bpf and (family == IPV4 or not options.version.bpf_ipv6_sets):
         return []
     all_pools = [pool.network for pool in pools if not (pool.lb_only and options.version.excludes_lb_only)]
@@ -106,28 +112,26 @@ def _sets(pools: Sequence[Pool], options: MasqueradeOptions, family: str,
     return sets
 
 
-def _rules(options: MasqueradeOptions, family: str) -> list[FelixRule]:
-    match = _matches(options, family)
-    interface = (matches.out_interface(options.interface_filter),) if options.interface_filter else ()
+def _rules(options: MasqueradeOptions, family: str) -> list[Rule]:
+    match, name = _matches(options, family), options.interface_filter
+    interface = (Interface(OUT, name.removesuffix("+"), name.endswith("+")),) if name else ()
     rules = []
     # The port range is for TCP and UDP. If no port of it is free, RETURN keeps the packet from getting any other port.
     for protocol in ("tcp", "udp") if options.ports else ():
-        with_protocol = (*match, matches.protocol(protocol), *interface)
-        rules.append(FelixRule((*with_protocol, _target(options, family, options.ports))))
-        rules.append(FelixRule((*with_protocol, matches.RETURN)))
-    rules.append(FelixRule((*match, *interface, _target(options, family, None))))
-    return rules
+        with_protocol = (*match, Protocol(protocol), *interface)
+        rules += [Rule(with_protocol, _action(options, family, options.ports)), Rule(with_protocol, RETURN)]
+    return [*rules, Rule((*match, *interface), _action(options, family, None))]
 
 
-def _matches(options: MasqueradeOptions, family: str) -> tuple[RulePart, ...]:
+def _matches(options: MasqueradeOptions, family: str) -> tuple[Match, ...]:
     if options.bpf:
-        return (matches.marked(options.version.bpf_outgoing),)
-    source = matches.in_set(names.set_name(family, names.MASQ_POOLS), "src")
+        return (Marked(options.version.bpf_outgoing),)
     excluded = [options.version.network_pools_id] + ([names.ALL_HOSTS] if options.excludes_hosts else [])
-    return (source, *(matches.not_in_set(names.set_name(family, set_id), "dst") for set_id in excluded))
+    return (InSet(SOURCE, names.set_name(family, names.MASQ_POOLS)),
+            *(InSet(DESTINATION, names.set_name(family, set_id), negated=True) for set_id in excluded))
 
 
-def _target(options: MasqueradeOptions, family: str, ports: tuple[int, int] | None) -> RulePart:
+def _action(options: MasqueradeOptions, family: str, ports: Ports | None) -> Snat:
     if options.nat_outgoing_address and family == IPV4:
-        return matches.snat(options.nat_outgoing_address, ports, options.random_snat)
-    return matches.masquerade(ports, options.random_masquerade)
+        return Snat(options.nat_outgoing_address, ports, options.random_snat)
+    return Snat("", ports, options.random_masquerade)

@@ -21,28 +21,28 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import inline_mistakes
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.definition import calico_module
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import as_member
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.chains import absent_state, desired_state
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.chains import absent_rules, desired_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.objects import read_hosts
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import POOLS_AND_HOSTS, MasqueradeOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import has_rule, refuse_loss
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, DesiredState
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import Sign
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import has_rule, refuse_loss, set_members
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, ModuleDefinition
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
 
 _NO_MASQUERADING = "This run would stop all masquerading"
 
 
-def build(options: MasqueradeOptions, objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
-    """Return the states for the module's options. Raises ``ValueError`` for invalid input.
+def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, context: RunContext) -> Manager:
+    """Return the rules for the module's options. Raises ``ValueError`` for invalid input.
 
     ``objects``: those in the cluster file, if the caller has read them.
     """
-    options.check()
     warnings: list[str] = []
     pool_objects, host_objects, source = options.pools or [], options.hosts, "pools: the list is empty"
     cluster = ClusterFile.of(options)
@@ -57,7 +57,7 @@ def build(options: MasqueradeOptions, objects: Sequence[Any] | None, context: Ru
         raise MissingKindError(source, _NO_MASQUERADING)
     pools, pool_warnings = read_pools(pool_objects)
     if not pools:
-        refuse_loss(options, context, "pools", (), ("IPPool",), (names.NAT_OUTGOING, ""), _NO_MASQUERADING)
+        refuse_loss(options, context, "pools", (), ("IPPool",), Sign(names.NAT_OUTGOING), _NO_MASQUERADING)
     hosts, host_warnings = read_hosts(host_objects)
     warnings += [*inline_mistakes("pools", options.pools or ()), *inline_mistakes("hosts", options.hosts)]
     if pools and all(raw.keys() == {"cidr"} for raw in pool_objects):
@@ -65,22 +65,21 @@ def build(options: MasqueradeOptions, objects: Sequence[Any] | None, context: Ru
                         "masquerade: true?")
     external, external_warnings = read_hosts(options.external_nodes, "external_nodes")
 
-    def desired(family: str, random_fully: bool) -> tuple[DesiredState, list[str]]:
+    def desired(family: str, random_fully: bool) -> tuple[ManagerRules, list[str]]:
         # Felix uses external nodes only for IPv4.
         all_hosts = [*hosts, *external] if family == IPV4 else hosts
-        return desired_state(pools, replace(options, random_fully=random_fully), family, all_hosts)
+        return desired_rules(pools, replace(options, random_fully=random_fully), family, all_hosts)
 
-    return state_provider(context.node, options.families, desired, lambda family: absent_state(family, options),
-                          [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools)
+    return Manager(desired, absent_rules, [*warnings, *pool_warnings, *host_warnings, *external_warnings], pools)
 
 
 def _refuse_loss_of_hosts(options: MasqueradeOptions, objects: Sequence[Any], context: RunContext) -> None:
     if options.state != "present" or "Node" in kinds_read(objects):
         return
     external = set(map(as_member, read_hosts(options.external_nodes, "external_nodes")[0]))
-    sets = context.node.sets([names.set_name(family, names.ALL_HOSTS) for family in context.families()])
-    if any(hosts.members - external for hosts in sets.values()):
-        refuse_loss(options, context, "hosts", objects, ("Node",), (names.NAT_OUTGOING, names.ALL_HOSTS),
+    if set_members(options, context, names.ALL_HOSTS) - external:
+        refuse_loss(options, context, "hosts", objects, ("Node",),
+                    Sign(names.NAT_OUTGOING, names.ALL_HOSTS, names.ALL_HOSTS),
                     "This run would masquerade packets to the other nodes")
 
 
@@ -91,9 +90,9 @@ def needed_kinds(found: Detection[MasqueradeOptions], _read: set[str], context: 
         yield "Node"
     # The newest version is the default, and it has another name for this set.
     is_default = (found.detected or {}).get("calico_version", {}).get("source") == "default"
-    if is_default and has_rule(context, names.NAT_OUTGOING, names.ALL_POOLS):
+    if is_default and has_rule(found.params, context, Sign(names.NAT_OUTGOING, names.ALL_POOLS, names.ALL_POOLS)):
         yield "ClusterInformation"
 
 
-CALICO_MASQ = ModuleDefinition(
-    "calico_masq", MasqueradeOptions, ("nat",), build, absent_state, detect, needed_kinds, refuses_empty=True)
+CALICO_MASQ = calico_module(
+    "calico_masq", MasqueradeOptions, read_manager, absent_rules, needed_kinds=needed_kinds, refuses_empty=True)

@@ -11,57 +11,51 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import matches, names, shared_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import one_table
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names, rule, shared_chains
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules, RuleChain
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import overlap
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import DISABLED, REJECT, ServiceLoopOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import FelixRule, render
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import ServiceCidr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain, DesiredState, SharedChain
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Network
 
 _OWNED_CHAINS = frozenset((names.CIDR_BLOCK,))
 
 
-def desired_state(cidrs: Iterable[ServiceCidr], options: ServiceLoopOptions, family: str,
+def desired_rules(cidrs: Iterable[ServiceCidr], options: ServiceLoopOptions, family: str,
                   pools: Sequence[Network] = (),
-                  node_networks: Sequence[Network] = ()) -> tuple[DesiredState, list[str]]:
+                  node_networks: Sequence[Network] = ()) -> tuple[ManagerRules, list[str]]:
     """Return the desired state of one family, and warnings.
 
     ``pools`` and ``node_networks`` (the node's addresses) should not be blocked. An overlap is a warning, or a
     ``ValueError`` with the option ``strict``. With the eBPF dataplane, Felix creates routes instead of the chain.
     """
     if options.bpf:
-        return absent_state(family, options), []
-    blocked = [] if options.action == DISABLED else _sorted_once(one for one in cidrs if one.network.family == family)
-    warnings = _overlaps(blocked, "the pool", pools) + _overlaps(blocked, "an address of the node", node_networks)
+        return absent_rules(family), []
+    blocked = [] if options.action == DISABLED else sorted(cidr for cidr in cidrs if cidr.network.family == family)
+    distinct = _first_of_each_network(blocked)
+    warnings = _overlaps(distinct, "the pool", pools) + _overlaps(distinct, "an address of the node", node_networks)
     if warnings and options.strict:
         raise ValueError("; ".join(warnings))
-    target = matches.reject(family) if options.action == REJECT else matches.DROP
-    rules = [FelixRule((matches.destination(one.text, one.network.text), target)) for one in blocked]
-    # Felix writes a range that is in two lists twice.
-    chain = Chain(names.CIDR_BLOCK, render(names.CIDR_BLOCK, rules, options.rule_hashes), allow_duplicates=True)
-    forward = _forward(options, FelixRule((matches.jump(names.CIDR_BLOCK),)))
-    return one_table(family, "filter", _OWNED_CHAINS, [chain], [forward]), warnings
+    verdict = rule.REJECT if options.action == REJECT else rule.DROP
+    rules = [rule.Rule((rule.Address(rule.DESTINATION, cidr.text, cidr.network.text),), verdict) for cidr in blocked]
+    # Felix sorts the ranges as text, and writes one that is in two lists twice.
+    chain = RuleChain(names.CIDR_BLOCK, rules, has_duplicates=True)
+    shared = {names.FORWARD: {shared_chains.FORWARD_BLOCK: rule.jump(chain.name)}}
+    return ManagerRules(family, "filter", _OWNED_CHAINS, [chain], shared), warnings
 
 
-def absent_state(family: str, options: ServiceLoopOptions | None = None) -> DesiredState:
+def absent_rules(family: str) -> ManagerRules:
     """Return the absent state of one family."""
-    return one_table(family, "filter", _OWNED_CHAINS, shared=[_forward(options or ServiceLoopOptions())])
+    return ManagerRules(family, "filter", _OWNED_CHAINS, shared={names.FORWARD: {shared_chains.FORWARD_BLOCK: None}})
 
 
-def _sorted_once(cidrs: Iterable[ServiceCidr]) -> list[ServiceCidr]:
-    """Return the ranges sorted by text, as Felix does, without duplicates."""
+def _first_of_each_network(cidrs: Iterable[ServiceCidr]) -> list[ServiceCidr]:
     by_network: dict[str, ServiceCidr] = {}
-    for one in sorted(cidrs):
-        by_network.setdefault(one.network.text, one)
+    for cidr in cidrs:
+        by_network.setdefault(cidr.network.text, cidr)
     return list(by_network.values())
 
 
 def _overlaps(cidrs: Sequence[ServiceCidr], what: str, networks: Sequence[Network]) -> list[str]:
     return [f"cidrs: {one.text!r} overlaps {what} {network.text}: packets to its addresses would not be forwarded"
             for one in cidrs for network in networks if overlap(one.network, network)]
-
-
-def _forward(options: ServiceLoopOptions, to_block: FelixRule | None = None) -> SharedChain:
-    return shared_chains.shared_chain(names.FORWARD, {shared_chains.FORWARD_BLOCK: to_block}, options)

@@ -14,15 +14,16 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
     read_input,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import inline_mistakes
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.definition import calico_module
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import network_of
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import state_provider
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import CIDR_BLOCK
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import DISABLED, ServiceLoopOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import Sign
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.chains import (
-    absent_state,
-    desired_state,
+    absent_rules,
+    desired_rules,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import (
     read_bgp_configuration,
@@ -31,16 +32,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import refuse_loss
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, ModuleDefinition
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
 
 
-def build(options: ServiceLoopOptions, objects: Sequence[Any] | None, context: RunContext) -> IptablesDataplane:
-    """Return the states for the module's options. Raises ``ValueError`` for invalid input.
+def read_manager(options: ServiceLoopOptions, objects: Sequence[Any] | None, context: RunContext) -> Manager:
+    """Return the rules for the module's options. Raises ``ValueError`` for invalid input.
 
     ``objects``: those in the cluster file, if the caller has read them.
     """
-    options.check()
     warnings: list[str] = []
     configurations = options.bgp_configuration
     pool_objects = [{"cidr": one} if isinstance(one, str) else one for one in options.pools]
@@ -59,16 +58,15 @@ def build(options: ServiceLoopOptions, objects: Sequence[Any] | None, context: R
             warnings += inline_mistakes("bgp_configuration", configurations)
         if (cluster or configurations) and options.action != DISABLED and not options.bpf:
             refuse_loss(options, context, "bgp_configuration", (objects or ()) if cluster else configurations,
-                        ("BGPConfiguration",), (CIDR_BLOCK, ""), "This run would stop blocking service addresses")
+                        ("BGPConfiguration",), Sign(CIDR_BLOCK), "This run would stop blocking service addresses")
     pools, pool_warnings = read_pools(pool_objects)
     warnings += inline_mistakes("pools", options.pools)
     pool_networks = [pool.network for pool in pools]
     addresses = context.node.addresses()
     node_networks = [network_of(parse_address(address)) for address in addresses]
-    return state_provider(
-        context.node, options.families,
-        lambda family, _random_fully: desired_state(cidrs, options, family, pool_networks, node_networks),
-        lambda family: absent_state(family, options), [*warnings, *cidr_warnings, *pool_warnings])
+    return Manager(
+        lambda family, _random_fully: desired_rules(cidrs, options, family, pool_networks, node_networks),
+        absent_rules, [*warnings, *cidr_warnings, *pool_warnings])
 
 
 def needed_kinds(_found: Detection[ServiceLoopOptions], read: set[str], _context: RunContext) -> Iterator[str]:
@@ -78,5 +76,5 @@ def needed_kinds(_found: Detection[ServiceLoopOptions], read: set[str], _context
         yield "BGPConfiguration"
 
 
-SERVICE_LOOP_BLOCK = ModuleDefinition(
-    "service_loop_block", ServiceLoopOptions, ("filter",), build, absent_state, detect, needed_kinds)
+SERVICE_LOOP_BLOCK = calico_module(
+    "service_loop_block", ServiceLoopOptions, read_manager, absent_rules, needed_kinds=needed_kinds)

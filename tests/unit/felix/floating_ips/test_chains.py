@@ -9,16 +9,14 @@ import itertools
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
-    aggregate,
-    desired_state,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import aggregate
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.objects import (
     read_mappings,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import FloatingIPOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6, DesiredState
+from support.felix_iptables import floating_ips
 
 
 def mapping(external: Any, internal: Any, **more: Any) -> dict[str, Any]:
@@ -40,7 +38,7 @@ CONFLICTS = [
 @pytest.mark.parametrize("order", list(itertools.permutations(range(4))))
 def test_f097_lowest_text_wins_in_any_order(order: tuple[int, ...]) -> None:
     found, _warnings = read_mappings([CONFLICTS[index] for index in order])
-    state, warnings = desired_state(found, FloatingIPOptions(), IPV4)
+    state, warnings = floating_ips.desired_state(found, FloatingIPOptions(), IPV4)
     assert rules(state, "cali-fip-dnat") == [
         "-d 198.51.100.10/32 -j DNAT --to-destination 10.65.0.2",
         "-d 198.51.100.11/32 -j DNAT --to-destination 10.65.0.10",
@@ -62,12 +60,12 @@ def test_f097_pod_without_external_address_has_no_snat_rule() -> None:
     found, _warnings = read_mappings([mapping("192.0.2.1", "10.0.0.2"), mapping("192.0.2.1", "10.0.0.1")])
     assert aggregate(found) == ({"192.0.2.1": "10.0.0.1"}, {"10.0.0.1": "192.0.2.1"})
     same, _warnings = read_mappings([mapping("192.0.2.1", "10.0.0.2")] * 2)
-    assert desired_state(same, FloatingIPOptions(), IPV4)[1] == []
+    assert floating_ips.desired_state(same, FloatingIPOptions(), IPV4)[1] == []
 
 
 def test_f098_rules_and_jumps_of_one_mapping() -> None:
     found, _warnings = read_mappings([mapping("198.51.100.10", "10.65.0.2")])
-    state, warnings = desired_state(found, FloatingIPOptions(), IPV4)
+    state, warnings = floating_ips.desired_state(found, FloatingIPOptions(), IPV4)
     assert rules(state, "cali-fip-dnat") == ["-d 198.51.100.10/32 -j DNAT --to-destination 10.65.0.2"]
     assert rules(state, "cali-fip-snat") == [
         "-s 10.65.0.2/32 -d 10.65.0.2/32 -j SNAT --to-source 198.51.100.10 --random-fully"
@@ -84,13 +82,13 @@ def test_f098_rules_and_jumps_of_one_mapping() -> None:
 
 def test_f049_ipv6_targets_have_no_brackets() -> None:
     found, _warnings = read_mappings([mapping("2001:DB8:3::2", "2001:db8:2:0::2")])
-    state, _warnings = desired_state(found, FloatingIPOptions(), IPV6)
+    state, _warnings = floating_ips.desired_state(found, FloatingIPOptions(), IPV6)
     assert rules(state, "cali-fip-dnat") == ["-d 2001:db8:3::2/128 -j DNAT --to-destination 2001:db8:2::2"]
-    assert rules(desired_state(found, FloatingIPOptions(), IPV4)[0], "cali-fip-dnat") == []
+    assert rules(floating_ips.desired_state(found, FloatingIPOptions(), IPV4)[0], "cali-fip-dnat") == []
 
 
 def test_chains_exist_without_floating_ips() -> None:
-    state, warnings = desired_state([], FloatingIPOptions(), IPV6)
+    state, warnings = floating_ips.desired_state([], FloatingIPOptions(), IPV6)
     assert {name: list(chain.rules) for name, chain in state.tables["nat"].chains.items()} == {
         "cali-fip-dnat": [],
         "cali-fip-snat": [],

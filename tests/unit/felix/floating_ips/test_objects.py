@@ -10,17 +10,15 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
-    desired_state,
-)
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.objects import (
     FLOATING_IPS_ANNOTATION,
     read_endpoints,
     read_mappings,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import FloatingIPOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, DesiredState
+from support.felix_iptables import floating_ips
 
 Object = dict[str, Any]
 
@@ -103,11 +101,11 @@ def test_enabled_false_leaves_only_floating_ips_of_openstack() -> None:
         endpoint("odd", ("198.51.100.3", "10.65.0.4"), orchestrator="OpenStack"),
     ]
     found, _warnings = read_endpoints(raws, "node1")
-    state, warnings = desired_state(found, FloatingIPOptions(enabled=False), IPV4)
+    state, warnings = floating_ips.desired_state(found, FloatingIPOptions(enabled=False), IPV4)
     assert rules(state, "cali-fip-dnat") == ["-d 198.51.100.2/32 -j DNAT --to-destination 10.65.0.3"]
     assert warnings == ["enabled: False ignores 2 floating IPs of ipv4 (web/k8s, web/odd). To use them, set "
                         "floatingIPs: Enabled in the FelixConfiguration, or set enabled: true"]
-    state, warnings = desired_state(found, FloatingIPOptions(), IPV4)
+    state, warnings = floating_ips.desired_state(found, FloatingIPOptions(), IPV4)
     assert (len(rules(state, "cali-fip-dnat")), warnings) == (3, [])
 
 

@@ -8,14 +8,12 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.chains import (
-    absent_state,
-    desired_state,
-    multiport_lists,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.chains import multiport_lists
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import HostIPOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import split_id
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import RETURN, Protocol, Rule
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from support.felix_iptables import host_ips, syntax
 
 ADDRESSES = [
     ("127.0.0.0/8", "lo"),
@@ -33,7 +31,7 @@ ADDRESSES = [
 
 
 def members(family: str = IPV4, **values: Any) -> set[str]:
-    state, _warnings = desired_state(ADDRESSES, HostIPOptions(**values), family)
+    state, _warnings = host_ips.desired_state(ADDRESSES, HostIPOptions(**values), family)
     [only] = state.sets
     assert (only.name, only.type) == (f"cali{family[-1]}0this-host", "hash:ip")
     return set(only.members)
@@ -55,15 +53,15 @@ def test_interfaces_can_be_excluded() -> None:
 
 
 def test_empty_set_is_a_warning() -> None:
-    state, warnings = desired_state([], HostIPOptions(), IPV6)
+    state, warnings = host_ips.desired_state([], HostIPOptions(), IPV6)
     assert state.sets[0].members == frozenset()
     assert warnings == ["cali60this-host is empty: no interface of the host has an ipv6 address"]
-    assert desired_state(ADDRESSES, HostIPOptions(), IPV6)[1] == []
+    assert host_ips.desired_state(ADDRESSES, HostIPOptions(), IPV6)[1] == []
 
 
 def test_invalid_addresses_are_refused() -> None:
     with pytest.raises(ValueError, match="addresses: 'eth0' on 192.0.2.1 is not an IP address"):
-        desired_state([("eth0", "192.0.2.1")], HostIPOptions(), IPV4)
+        host_ips.desired_state([("eth0", "192.0.2.1")], HostIPOptions(), IPV4)
 
 
 @pytest.mark.parametrize(
@@ -80,11 +78,12 @@ def test_invalid_addresses_are_refused() -> None:
     ],
 )
 def test_ports_are_split_into_multiport_matches(ranges: list[int | str], expected: list[str]) -> None:
-    assert multiport_lists(ranges) == expected
+    assert [syntax().listed_text(Rule((Protocol("tcp", ports),), RETURN)).split()[5]
+            for ports in multiport_lists(ranges)] == expected
 
 
 def forward_check(**values: Any) -> list[str]:
-    state, _warnings = desired_state([], HostIPOptions(forward_check=True, **values), IPV6)
+    state, _warnings = host_ips.desired_state([], HostIPOptions(forward_check=True, **values), IPV6)
     return [split_id(rule)[0] for rule in state.tables["filter"].chains["cali-forward-check"].rules]
 
 
@@ -98,20 +97,20 @@ def test_forward_check_has_two_rules_per_multiport_match() -> None:
 
 
 def test_without_forward_check_there_is_only_the_set() -> None:
-    state, _warnings = desired_state(ADDRESSES, HostIPOptions(), IPV4)
+    state, _warnings = host_ips.desired_state(ADDRESSES, HostIPOptions(), IPV4)
     assert state.tables["filter"].chains == {}
     # The chain may be Felix's on a node with IPVS.
     assert not state.tables["filter"].owns("cali-forward-check")
-    assert absent_state(IPV4).tables["filter"].owns("cali-forward-check")
+    assert host_ips.absent_state(IPV4).tables["filter"].owns("cali-forward-check")
 
 
 def test_the_ebpf_dataplane_needs_neither_set_nor_chains() -> None:
-    state, warnings = desired_state(ADDRESSES, HostIPOptions(dataplane="bpf", forward_check=True), IPV4)
+    state, warnings = host_ips.desired_state(ADDRESSES, HostIPOptions(dataplane="bpf", forward_check=True), IPV4)
     assert (state.sets, state.tables["filter"].chains, warnings) == ((), {}, [])
 
 
 def test_each_workload_prefix_has_a_rule() -> None:
-    state, _warnings = desired_state([], HostIPOptions(forward_check=True, workload_prefixes=["cali", "tap"]), IPV4)
+    state, _warnings = host_ips.desired_state([], HostIPOptions(forward_check=True, workload_prefixes=["cali", "tap"]), IPV4)
     chain = state.tables["filter"].chains["cali-set-endpoint-mark"]
     assert [split_id(rule)[0] for rule in chain.rules] == [
         '-i cali+ -m comment --comment "Unknown endpoint" -j DROP',

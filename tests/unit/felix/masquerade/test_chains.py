@@ -9,13 +9,12 @@ import re
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.chains import desired_state as hosts_desired
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade import chains as masquerade
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.objects import read_hosts
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import HostIPOptions, MasqueradeOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6, DesiredState
+from support.felix_iptables import host_ips, masquerade
 
 Object = dict[str, Any]
 
@@ -63,7 +62,7 @@ def test_f076_marks_have_masks_without_kube_proxys_bits() -> None:
     for version in ("3.22", "3.23", "3.32", "3.33"):
         state = state_of(short("10.0.0.0/16"), dataplane="bpf", calico_version=version, nat_port_range=99)
         texts = rules(state) + [ranked.rule for one in state.tables["nat"].shared_chains for ranked in one.rules]
-        hosts, _warnings = hosts_desired([], HostIPOptions(forward_check=True, calico_version=version), IPV4)
+        hosts, _warnings = host_ips.desired_state([], HostIPOptions(forward_check=True, calico_version=version), IPV4)
         texts += [rule for chain in hosts.tables["filter"].chains.values() for rule in chain.rules]
         marks = [mark for text in texts for mark in re.findall(r"--(?:set-x)?mark (\S+)", text)]
         assert len(marks) >= 6
@@ -101,7 +100,7 @@ def test_f086_more_members_than_fit_are_refused() -> None:
         state_of(three, max_ipset_size=2)
     assert {one.maxelem for one in state_of(three, max_ipset_size=3).sets} == {3}
     with pytest.raises(ValueError, match="max_ipset_size: 1 is less than the 2 members of cali40this-host"):
-        hosts_desired([("10.0.0.1", "eth0"), ("10.0.0.2", "eth0")], HostIPOptions(max_ipset_size=1), IPV4)
+        host_ips.desired_state([("10.0.0.1", "eth0"), ("10.0.0.2", "eth0")], HostIPOptions(max_ipset_size=1), IPV4)
     # Each family has its own sets.
     assert members(state_of(three, IPV6, max_ipset_size=2))["network-ip-pools"] == set()
 

@@ -8,18 +8,18 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import ServiceLoopOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import rule_ids, split_id
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.chains import desired_state
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import (
     read_cidrs,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6, Chain
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_network
+from support.felix_iptables import felix_ids, service_loops
 
 
 def chain_of(cidrs: list[str], family: str = IPV4, **values: Any) -> Chain:
-    state, _warnings = desired_state(read_cidrs(cidrs)[0], ServiceLoopOptions(**values), family)
+    state, _warnings = service_loops.desired_state(read_cidrs(cidrs)[0], ServiceLoopOptions(**values), family)
     return state.tables["filter"].chains["cali-cidr-block"]
 
 
@@ -32,37 +32,37 @@ NETWORKS = [parse_network("10.1.64.0/18"), parse_network("2001:db8::/64")]
 
 def test_f100_overlap_with_a_pool_is_a_warning() -> None:
     found, _warnings = read_cidrs(["10.1.0.0/16", "10.2.0.0/16"])
-    state, warnings = desired_state(found, ServiceLoopOptions(), IPV4, NETWORKS)
+    state, warnings = service_loops.desired_state(found, ServiceLoopOptions(), IPV4, NETWORKS)
     assert warnings == [
         "cidrs: '10.1.0.0/16' overlaps the pool 10.1.64.0/18: packets to its addresses would not be forwarded"
     ]
     assert len(state.tables["filter"].chains["cali-cidr-block"].rules) == 2
-    assert desired_state(found, ServiceLoopOptions(action="disabled"), IPV4, NETWORKS)[1] == []
-    assert desired_state(found, ServiceLoopOptions(), IPV6, NETWORKS)[1] == []
+    assert service_loops.desired_state(found, ServiceLoopOptions(action="disabled"), IPV4, NETWORKS)[1] == []
+    assert service_loops.desired_state(found, ServiceLoopOptions(), IPV6, NETWORKS)[1] == []
     inside, _warnings = read_cidrs(["10.1.64.7"])
-    assert len(desired_state(inside, ServiceLoopOptions(), IPV4, NETWORKS)[1]) == 1
+    assert len(service_loops.desired_state(inside, ServiceLoopOptions(), IPV4, NETWORKS)[1]) == 1
     beside, _warnings = read_cidrs(["10.1.0.0/18", "10.1.128.0/17"])
-    assert desired_state(beside, ServiceLoopOptions(), IPV4, NETWORKS)[1] == []
+    assert service_loops.desired_state(beside, ServiceLoopOptions(), IPV4, NETWORKS)[1] == []
 
 
 def test_f100_overlap_is_refused_with_strict() -> None:
     found, _warnings = read_cidrs(["10.1.0.0/16", "192.0.2.0/24"])
     node = [parse_network("192.0.2.10/32")]
     with pytest.raises(ValueError, match="10.1.0.0/16.*pool 10.1.64.0/18.*192.0.2.0/24.*node 192.0.2.10/32"):
-        desired_state(found, ServiceLoopOptions(strict=True), IPV4, NETWORKS, node)
-    _state, warnings = desired_state(found, ServiceLoopOptions(strict=True), IPV6, NETWORKS, node)
+        service_loops.desired_state(found, ServiceLoopOptions(strict=True), IPV4, NETWORKS, node)
+    _state, warnings = service_loops.desired_state(found, ServiceLoopOptions(strict=True), IPV6, NETWORKS, node)
     assert warnings == []
 
 
 def test_f100_only_forward_leads_to_the_chain() -> None:
-    state, _warnings = desired_state([], ServiceLoopOptions(), IPV4)
+    state, _warnings = service_loops.desired_state([], ServiceLoopOptions(), IPV4)
     [shared] = state.tables["filter"].shared_chains
     assert (shared.name, [jump.parent for jump in shared.jumps]) == ("cali-FORWARD", ["FORWARD"])
     assert list(state.tables) == ["filter"]
 
 
 def test_the_ebpf_dataplane_needs_no_chain() -> None:
-    state, _warnings = desired_state(read_cidrs(["10.96.0.0/12"])[0], ServiceLoopOptions(dataplane="bpf"), IPV4)
+    state, _warnings = service_loops.desired_state(read_cidrs(["10.96.0.0/12"])[0], ServiceLoopOptions(dataplane="bpf"), IPV4)
     assert state.tables["filter"].chains == {}
     assert state.tables["filter"].shared_chains[0].rules == ()
 
@@ -99,7 +99,7 @@ def test_rule_ids_depend_on_the_text_that_felix_has() -> None:
     chain = chain_of(["2001:DB8:0::/48", "10.0.0.1"], IPV6)
     assert split_id(chain.rules[0]) == (
         "-d 2001:db8::/48 -j DROP",
-        rule_ids("cali-cidr-block", ["--destination 2001:DB8:0::/48 --jump DROP"])[0],
+        felix_ids("cali-cidr-block", ["--destination 2001:DB8:0::/48 --jump DROP"])[0],
     )
     bare = chain_of(["10.0.0.1"])
-    assert split_id(bare.rules[0])[1] == rule_ids("cali-cidr-block", ["--destination 10.0.0.1 --jump DROP"])[0]
+    assert split_id(bare.rules[0])[1] == felix_ids("cali-cidr-block", ["--destination 10.0.0.1 --jump DROP"])[0]

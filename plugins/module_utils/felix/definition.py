@@ -1,0 +1,36 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Makes the definition of a module from the functions of a manager."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from functools import partial
+from typing import Any, TypeVar
+
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.state import render_state
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager, dataplane_of
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.state import render_part
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
+
+_Options = TypeVar("_Options", bound=CalicoOptions)
+
+
+def calico_module(name: str, options: type[_Options],
+                  read_manager: Callable[[_Options, Sequence[Any] | None, RunContext], Manager],
+                  absent_rules: Callable[[str], ManagerRules], **fields: Any) -> ModuleDefinition[_Options]:
+    """Return the definition. ``read_manager`` reads the input. ``fields``: optional ones of ``ModuleDefinition``."""
+    def build(params: _Options, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
+        params.check()
+        return dataplane_of(read_manager(params, objects, context), params, context.node)
+
+    return ModuleDefinition(name, options, (absent_rules(IPV4).table,), build,
+                            lambda family: render_state(absent_rules(family)), partial(detect, absent_rules),
+                            absent_part=lambda family: render_part(absent_rules(family)), **fields)

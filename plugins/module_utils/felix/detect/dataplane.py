@@ -1,0 +1,120 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides whether the rules of a module belong in iptables or in nftables.
+
+A running Felix follows its setting NFTablesMode. Without the process, its environment is unknown and may override every
+FelixConfiguration, so the rules that Felix has left count more. A node without Felix keeps its dataplane until the
+setting is Enabled or Disabled. Auto decides only for a node about which nothing else is known.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import (
+    Presence,
+    in_iptables,
+    in_nftables,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import Setting
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import IPTABLES, NFTABLES, CalicoOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
+
+_PROXY_TABLE = "kube-proxy"
+_RULES = "rules on the node"
+_FIXED = {"enabled": NFTABLES, "disabled": IPTABLES}
+
+
+class Clues(NamedTuple):
+    """What is known about the dataplane besides the state of the node."""
+
+    #: The parameter NFTablesMode; its value is empty if nothing sets it.
+    mode: Setting
+    #: Whether the version of Calico, which has the default of that parameter, is more than a guess.
+    knows_version: bool
+    earlier: EarlierRuns
+    #: The absent state of the module in each family.
+    absent: Sequence[ManagerRules]
+
+
+def detect_dataplane(options: CalicoOptions, context: RunContext, clues: Clues) -> Setting:
+    """Return ``iptables`` or ``nftables``, and the reason. Raises ``NetfilterError``."""
+    if not options.version.has_nftables:
+        return Setting(IPTABLES, "default")
+    return next(filter(None, _by_priority(options, context, clues)), Setting(IPTABLES, "default"))
+
+
+def dataplane_with_rules(context: RunContext, absent: Sequence[ManagerRules]) -> str:
+    """Return the dataplane for ``state: gathered`` and ``absent``, which have no input."""
+    node = context.node
+    if names.TABLE in node.table_names():
+        nftables = in_nftables(node, absent)
+        if nftables.of_module or (nftables.of_calico and not in_iptables(context, absent).of_module):
+            return NFTABLES
+    try:
+        node.tools(IPV4)
+    except BackendError as error:
+        return NFTABLES if error.missing and context.options.state == "absent" else IPTABLES
+    return IPTABLES
+
+
+def _by_priority(options: CalicoOptions, context: RunContext, clues: Clues) -> Iterator[Setting | None]:
+    """Yield what each source says, or None. Rules are read only if they are needed."""
+    node, (mode, source) = context.node, clues.mode
+    is_running = bool(node.programs(FELIX_PROGRAMS))
+    fixed = Setting(_FIXED[mode], source) if mode in _FIXED else None
+    if is_running and mode:
+        yield fixed or _automatic(options, node, clues)
+    applied = clues.earlier.params.get("dataplane")
+    last = Setting(NFTABLES if applied == NFTABLES else IPTABLES, "last-applied configuration") if applied else None
+    default = _automatic(options, node, clues) if mode or clues.knows_version or is_running else None
+    if names.TABLE not in node.table_names() and not any(
+            setting and setting.value == NFTABLES for setting in (fixed, last, default)):
+        return
+    present = {IPTABLES: in_iptables(context, clues.absent), NFTABLES: in_nftables(node, clues.absent)}
+    of_felix, of_module, of_calico = (_only(present, field) for field in Presence._fields)
+    if is_running:
+        # Up to 3.31, Felix leaves its old rules behind. The setting that has moved it may not be in the input.
+        is_in_both = all(presence.of_felix for presence in present.values())
+        yield of_felix or (Setting(NFTABLES, _RULES) if is_in_both and not clues.knows_version else default)
+    if fixed and (of_felix is None or of_felix.value == fixed.value):
+        yield fixed
+    yield from (of_module, last, of_felix, of_calico, default)
+
+
+def _only(present: dict[str, Presence], field: str) -> Setting | None:
+    """Return the dataplane that has some kind of rules, unless both or none have them."""
+    dataplanes = [name for name, presence in present.items() if getattr(presence, field)]
+    return Setting(dataplanes[0], _RULES) if len(dataplanes) == 1 else None
+
+
+def _automatic(options: CalicoOptions, node: NodeState, clues: Clues) -> Setting:
+    """Return what Felix selects if NFTablesMode is neither Enabled nor Disabled."""
+    if not options.version.follows_kube_proxy:
+        return Setting(IPTABLES, "default")
+    if options.kube_proxy_mode and not node.programs(FELIX_PROGRAMS):
+        is_nftables = options.kube_proxy_mode == NFTABLES
+    else:
+        is_nftables = any(_has_proxy_chain(node, family) for family in NFT_FAMILIES)
+    return Setting(NFTABLES, "mode of kube-proxy") if is_nftables else Setting(IPTABLES, clues.mode.source)
+
+
+def _has_proxy_chain(node: NodeState, family: str) -> bool:
+    if f"{NFT_FAMILIES[family]} {_PROXY_TABLE}" not in node.all_tables():
+        return False
+    # nft needs seconds to read the table of a large cluster.
+    if node.is_live and has_rules(NFT_FAMILIES[family], _PROXY_TABLE, "services"):
+        return True
+    table = node.table(family, _PROXY_TABLE)
+    return bool(table and table.chains)

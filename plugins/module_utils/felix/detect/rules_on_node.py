@@ -1,0 +1,68 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds out which dataplanes have rules of Calico, and whether Felix or a module has written them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+
+#: Felix always has these chains in the table filter, and no module creates them.
+_ONLY_FELIX = ("cali-INPUT", "cali-OUTPUT")
+
+
+class Presence(NamedTuple):
+    """What one dataplane has of Calico."""
+
+    of_felix: bool = False
+    #: Chains or sets of the module that runs, whoever wrote them.
+    of_module: bool = False
+    of_calico: bool = False
+
+
+def nftables_tables(node: NodeState, families: Iterable[str] = FAMILIES) -> list[NftTable]:
+    """Return the tables ``calico``. A node without them needs no ``nft``."""
+    tables = (node.table(family, names.TABLE) for family in families
+              if f"{NFT_FAMILIES[family]} {names.TABLE}" in node.all_tables())
+    return [table for table in tables if table is not None]
+
+
+def iptables_chains(context: RunContext, table: str) -> list[Mapping[str, Sequence[str]]]:
+    """Return the chains of a table in each family and backend. The node needs no iptables."""
+    chains = []
+    for family in context.families():
+        with suppress(BackendError):
+            dumps = context.node.dumps(family).values()
+            chains += [dump.tables[table].chains for dump in dumps if table in dump.tables]
+    return chains
+
+
+def in_nftables(node: NodeState, absent: Sequence[ManagerRules] = ()) -> Presence:
+    """Return what nftables has. ``absent``: the absent state of the module in each family."""
+    existing = {name for table in nftables_tables(node) for name in (*table.chains, *table.sets)}
+    owned = {name for rules in absent
+             for name in (*rules.owned_sets, *(names.nft_chain(rules.table, chain) for chain in rules.owned_chains))}
+    return Presence(any(names.nft_chain("filter", chain) in existing for chain in _ONLY_FELIX),
+                    not existing.isdisjoint(owned), bool(existing))
+
+
+def in_iptables(context: RunContext, absent: Sequence[ManagerRules]) -> Presence:
+    """Return what iptables and ipset have."""
+    filter_chains, nat_chains = ({name for chains in iptables_chains(context, table) for name in chains
+                                  if name.startswith("cali-")} for table in ("filter", "nat"))
+    existing = filter_chains | nat_chains
+    of_module = any(not existing.isdisjoint(rules.owned_chains) for rules in absent)
+    with suppress(BackendError):
+        owned_sets = sorted(name for rules in absent for name in rules.owned_sets)
+        of_module = of_module or bool(owned_sets and context.node.sets(owned_sets, needed=False))
+    return Presence(not filter_chains.isdisjoint(_ONLY_FELIX), of_module, of_module or bool(existing))
