@@ -43,5 +43,6 @@ build_ignore:
   - tests/conformance/cases/[!R]*
   - tests/conformance/felix/cases/[!R]*
   - tests/conformance/felix/cluster/[!R]*
+  - tests/conformance/felix/nftables/[!R]*
   - tests/bench
   - tests/upgrade/releases

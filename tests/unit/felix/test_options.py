@@ -20,7 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import
     ("values", "words"),
     [
         ({"insert_mode": "prepend"}, "insert_mode: 'prepend' is not one of insert, append"),
-        ({"dataplane": "nftables"}, "dataplane: 'nftables' is not one of iptables, bpf"),
+        ({"dataplane": "vpp"}, "dataplane: 'vpp' is not one of iptables, nftables, bpf"),
         ({"exclusions": "IPPoolsOnly"}, "exclusions: 'IPPoolsOnly' is not one of"),
         ({"exclusions": "pools_and_hosts", "calico_version": "3.30"}, "exclusions: .* not supported by .* 3.30"),
         ({"max_ipset_size": 0}, "max_ipset_size: 0"),

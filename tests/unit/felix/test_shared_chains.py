@@ -92,7 +92,8 @@ def test_jumps_stand_where_felix_puts_them(name: str, options: dict[str, Any], p
 def test_postrouting_jump_of_bpf_dataplane_follows_the_insert_mode() -> None:
     jump = syntax(MasqueradeOptions(dataplane="bpf")).jump_to("cali-POSTROUTING")
     assert jump == Jump("POSTROUTING", '-m comment --comment "cali:O3lYWMrLQYEMJtB5" -j cali-POSTROUTING', HEAD)
-    assert syntax(MasqueradeOptions(dataplane="bpf", insert_mode="append")).jump_to("cali-POSTROUTING").position == APPEND
+    assert syntax(MasqueradeOptions(dataplane="bpf", insert_mode="append")).jump_to(
+        "cali-POSTROUTING").position == APPEND
 
 
 def test_rule_ids_depend_on_the_loopback_rule_of_the_bpf_dataplane() -> None:

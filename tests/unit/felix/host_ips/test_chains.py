@@ -110,7 +110,8 @@ def test_the_ebpf_dataplane_needs_neither_set_nor_chains() -> None:
 
 
 def test_each_workload_prefix_has_a_rule() -> None:
-    state, _warnings = host_ips.desired_state([], HostIPOptions(forward_check=True, workload_prefixes=["cali", "tap"]), IPV4)
+    state, _warnings = host_ips.desired_state(
+        [], HostIPOptions(forward_check=True, workload_prefixes=["cali", "tap"]), IPV4)
     chain = state.tables["filter"].chains["cali-set-endpoint-mark"]
     assert [split_id(rule)[0] for rule in chain.rules] == [
         '-i cali+ -m comment --comment "Unknown endpoint" -j DROP',

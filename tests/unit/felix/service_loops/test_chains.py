@@ -62,7 +62,8 @@ def test_f100_only_forward_leads_to_the_chain() -> None:
 
 
 def test_the_ebpf_dataplane_needs_no_chain() -> None:
-    state, _warnings = service_loops.desired_state(read_cidrs(["10.96.0.0/12"])[0], ServiceLoopOptions(dataplane="bpf"), IPV4)
+    state, _warnings = service_loops.desired_state(
+        read_cidrs(["10.96.0.0/12"])[0], ServiceLoopOptions(dataplane="bpf"), IPV4)
     assert state.tables["filter"].chains == {}
     assert state.tables["filter"].shared_chains[0].rules == ()
 
