@@ -1,17 +1,15 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Plan the changes of one module in a shared table, and write them as a script for ``nft -f``. Pure functions."""
+"""Plan the changes of one module in a shared table. Pure functions."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from difflib import SequenceMatcher
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import table_text
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    DORMANT,
     EMPTY_TABLE,
     NftChain,
     NftTable,
@@ -23,12 +21,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.p
     TablePlan,
     set_changes,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.script import script
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.shared_chains import is_jump
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_counts
-
-#: The handles of the rules of each chain, from top to bottom.
-Handles = Mapping[str, Sequence[int]]
 
 
 class ChainEdit(NamedTuple):
@@ -130,47 +124,3 @@ def _edit(name: str, before: Sequence[str], after: Sequence[str], part: DesiredP
         kept.update((new_above + 1 + block.b + offset, old_above + 1 + block.a + offset)
                     for block in matcher.get_matching_blocks() for offset in range(block.size))
     return ChainEdit(name, before, after, kept)
-
-
-def part_script(plan: PartPlan, family: str, table: str, handles: Handles) -> str:
-    """Return the commands for chains and sets. They leave a table dormant if it is so before or after the run.
-
-    ``family``: as nft calls it. ``handles``: those of the edited chains.
-    """
-    changes, place = plan.changes, f"{family} {table}"
-    if changes.after is None:
-        return script(changes, family, table, lambda _name: False)
-    if not plan.names:
-        return ""
-    lines = [f"delete rule {place} {edit.name} handle {handles[edit.name][index]}\n"
-             for edit in plan.edits for index in edit.deleted]
-    sets = list(changes.sets)
-    for index, change in enumerate(sets):
-        if change.before and change.after and change.removed and not change.is_replaced and any(
-                line.startswith("flags ") and "interval" in line for line in change.after.declaration):
-            # Several versions of nft and Linux refuse an interval that overlaps one which the transaction deletes.
-            lines.append(f"flush set {place} {change.name}\n")
-            sets[index] = change._replace(removed={}, added=change.after.elements)
-    whole = changes._replace(sets=sets, chains=[chain for chain in changes.chains if not chain.is_excerpt],
-                             after=changes.after._replace(declaration=(DORMANT,)) if changes.changes_flags
-                             else changes.after)
-    lines.append(script(whole, family, table, lambda _name: False))
-    for edit in plan.edits:
-        lines += _insertions(edit, place, handles[edit.name])
-    return "".join(lines)
-
-
-def _insertions(edit: ChainEdit, place: str, handles: Sequence[int]) -> Iterator[str]:
-    for index in edit.inserted:
-        below = min((position for position in edit.kept if position > index), default=None)
-        if below is None:
-            yield f"add rule {place} {edit.name} {edit.after[index]}\n"
-        else:
-            yield f"insert rule {place} {edit.name} position {handles[edit.kept[below]]} {edit.after[index]}\n"
-
-
-def flag_script(plan: PartPlan, family: str, table: str, dormant: bool) -> str:
-    """Return the command that switches the table off or on, if the plan does that."""
-    if not plan.changes.changes_flags or plan.after.is_dormant != dormant:
-        return ""
-    return table_text(family, table, NftTable({}, {}, (DORMANT,) if dormant else ()))

@@ -83,10 +83,11 @@ def script(plan: TablePlan, family: str, table: str, keeps_chain: Callable[[str]
     place = f"{family} {table}"
     if plan.after is None:
         return f"delete table {place}\n" if plan.before is not None else ""
-    return "".join([*_deletions(plan, place, keeps_chain), table_text(family, table, _additions(plan))])
+    return "".join([*deletions(plan, place, keeps_chain), table_text(family, table, additions(plan))])
 
 
-def _deletions(plan: TablePlan, place: str, keeps_chain: Callable[[str], bool]) -> Iterator[str]:
+def deletions(plan: TablePlan, place: str, keeps_chain: Callable[[str], bool]) -> Iterator[str]:
+    """Yield the commands that delete rules, elements, sets and chains. ``place``: family and table."""
     for chain in plan.chains:
         if chain.before is not None and chain.before.rules:
             yield f"flush chain {place} {chain.name}\n"
@@ -102,7 +103,7 @@ def _deletions(plan: TablePlan, place: str, keeps_chain: Callable[[str], bool]) 
             yield f"delete chain {place} {chain.name}\n"
 
 
-def _additions(plan: TablePlan) -> NftTable:
+def additions(plan: TablePlan) -> NftTable:
     """Return a table with everything to add. nft adds it to what exists."""
     sets: dict[str, NftSet] = {}
     for one in plan.sets:

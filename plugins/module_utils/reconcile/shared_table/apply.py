@@ -14,12 +14,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.l
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.owned_part import part_to_restore
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import (
-    PartPlan,
-    flag_script,
-    part_script,
-    plan_part,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import PartPlan, plan_part
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_script import flag_script, part_script
 
 #: By address family.
 Plans = Mapping[str, PartPlan]
@@ -119,9 +115,9 @@ class SharedTableTool:
 
         ``notes`` receives a sentence about each chain and set that stays because foreign rules refer to it by now.
         """
-        plans: Plans = self.plan(parts)
+        plans = self.plan(parts)
         if any(plans.values()):
-            plans = self.write(plans)
+            self.write(plans)
             self.verify(plans)
         notes += [warning for plan in plans.values() for warning in plan.warnings]
         return [self.label(family) for family, plan in plans.items() if plan]

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
@@ -132,25 +133,21 @@ class SharedTablePlan:
         if not self:
             return summarize()
         tool, options, timer = self._tool, self._context.options, self._context.timer
-        attempted: dict[str, PartPlan] = {}
 
         def before_write(plans: Plans) -> None:
-            attempted.clear()
             if options.expect_plan is not None and plans is not self.parts and _hash(plans) != _hash(self.parts):
                 raise NetfilterError(f"expect_plan: another program has changed table {tool.name} since the plan was "
                                      "made. Plan again and review the difference")
-            attempted.update(plans)
+            undos.append(Undo(", ".join(tool.label(family) for family, plan in plans.items() if plan),
+                              partial(tool.undo, plans)))
 
-        undos.append(Undo(", ".join(tool.label(family) for family, plan in self.parts.items() if plan),
-                          lambda notes: tool.undo(attempted, notes)))
         with timer.phase("apply"):
             written = tool.write(self.parts, before_write)
         generation = current_generation()
         self._generation = generation if written is self.parts and tool.is_untouched() else None
-        self.parts = written
         if options.verify:
             with timer.phase("verify"):
-                self._context.warnings += tool.verify(written)
+                self._context.warnings += tool.verify(self.parts)
         return summarize()
 
 

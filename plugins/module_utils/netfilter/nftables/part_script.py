@@ -1,0 +1,73 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Write the plan for a part of a shared table as commands for ``nft -f``. ``family``: always as nft calls it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import element_text, table_text
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import ChainEdit, PartPlan
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import SetChange
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.script import additions, deletions
+
+
+def part_script(plan: PartPlan, family: str, table: str, handles: Mapping[str, Sequence[int]]) -> str:
+    """Return the commands for chains and sets. They leave a table dormant if it is so before or after the run.
+
+    ``handles``: those of the rules of each edited chain, from top to bottom.
+    """
+    place = f"{family} {table}"
+    if not plan.names:
+        return ""
+    if plan.changes.after is None:
+        return f"delete table {place}\n"
+    lines = [f"delete rule {place} {edit.name} handle {handles[edit.name][index]}\n"
+             for edit in plan.edits for index in edit.deleted]
+    refilled = [change.name for change in plan.changes.sets if _loses_intervals(change)]
+    lines += [f"flush set {place} {name}\n" for name in refilled]
+    whole = plan.changes._replace(
+        sets=[change._replace(removed={}, added=plan.after.sets[change.name].elements) if change.name in refilled
+              else change for change in plan.changes.sets],
+        chains=[chain for chain in plan.changes.chains if not chain.is_excerpt])
+    lines += deletions(whole, place, lambda _name: False)
+    added = additions(whole)
+    flags = (DORMANT,) if plan.before.is_dormant or plan.after.is_dormant else ()
+    if plan.changes.before is None:
+        lines.append(table_text(family, table, NftTable({}, {}, flags)))
+    # nft 0.9.8 crashes if a script has both a set inside the braces of a table and a rule with a position.
+    lines += [f"add {change.after.kind} {place} {change.name} {{ {'; '.join(change.after.declaration)}; }}\n"
+              for change in whole.sets if change.after and (change.before is None or change.is_replaced)]
+    if added.chains:
+        lines.append(table_text(family, table, NftTable({}, added.chains, flags)))
+    for name, content in added.sets.items():
+        if content.elements:
+            elements = ", ".join(element_text(key, rest) for key, rest in content.elements.items())
+            lines.append(f"add element {place} {name} {{ {elements} }}\n")
+    for edit in plan.edits:
+        lines += _insertions(edit, place, handles[edit.name])
+    return "".join(lines)
+
+
+def _loses_intervals(change: SetChange) -> bool:
+    """Such a set is filled anew, so that a new interval may overlap one that the same transaction deletes."""
+    return bool(change.before and change.after and change.removed and not change.is_replaced and any(
+        line.startswith("flags ") and "interval" in line for line in change.after.declaration))
+
+
+def _insertions(edit: ChainEdit, place: str, handles: Sequence[int]) -> Iterator[str]:
+    for index in edit.inserted:
+        below = min((position for position in edit.kept if position > index), default=None)
+        if below is None:
+            yield f"add rule {place} {edit.name} {edit.after[index]}\n"
+        else:
+            yield f"insert rule {place} {edit.name} position {handles[edit.kept[below]]} {edit.after[index]}\n"
+
+
+def flag_script(plan: PartPlan, family: str, table: str, dormant: bool) -> str:
+    """Return the command that switches the table off or on, if the plan does that."""
+    if not plan.changes.changes_flags or plan.after.is_dormant != dormant:
+        return ""
+    return table_text(family, table, NftTable({}, {}, (DORMANT,) if dormant else ()))
