@@ -1,14 +1,15 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Run ``kube_nat_chains`` once in this network namespace and print its time, memory and changes as JSON.
+"""Run a module once in this network namespace and print its time, memory and changes as JSON.
 
-Started by ``kernel.py`` and ``nftables.py``: ``python measure_run.py ARGUMENTS.json``.
+Other benchmarks start it: ``python measure_run.py ARGUMENTS.json [MODULE]``. The default is ``kube_nat_chains``.
 """
 
 from __future__ import annotations
 
 import contextlib
+import importlib
 import io
 import json
 import os
@@ -22,10 +23,10 @@ from ansible.module_utils.basic import AnsibleModule
 from ansible.module_utils.testing import patch_module_args
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
-from ansible_collections.metal.nodenet.plugins.modules import kube_nat_chains
 
 
-def main(arguments: dict[str, Any]) -> dict[str, Any]:
+def main(arguments: dict[str, Any], name: str = "kube_nat_chains") -> dict[str, Any]:
+    module = importlib.import_module(f"ansible_collections.metal.nodenet.plugins.modules.{name}")
     inputs: list[tuple[str, str]] = []
     restore = Iptables.restore
 
@@ -46,7 +47,7 @@ def main(arguments: dict[str, Any]) -> dict[str, Any]:
     AnsibleModule.warn = lambda _self, _text, **_options: None
     output = io.StringIO()
     with contextlib.suppress(SystemExit), contextlib.redirect_stdout(output), patch_module_args(arguments):
-        kube_nat_chains.main()
+        module.main()
     result = json.loads(output.getvalue())
     if result.get("failed"):
         raise SystemExit(result["msg"])
@@ -55,7 +56,7 @@ def main(arguments: dict[str, Any]) -> dict[str, Any]:
     return {
         "seconds": _process_age(), "cpu": usage.ru_utime + usage.ru_stime, "memory": _peak_memory(),
         "cpu_with_tools": usage.ru_utime + usage.ru_stime + tools.ru_utime + tools.ru_stime, "scripts": scripts,
-        "timings": result["timings"],
+        "timings": result["timings"], "changed": result["changed"],
         "restores": len(inputs), "chains": sum(line.startswith(":") for line in lines),
         "traffic": result["timings"].get("traffic", 0.0),
         "edits": sum(line.startswith(("-I ", "-D ")) for line in lines), "inputs": inputs,
@@ -75,4 +76,4 @@ def _peak_memory() -> float:
 
 
 if __name__ == "__main__":
-    json.dump(main(json.loads(Path(sys.argv[1]).read_text())), sys.stdout)
+    json.dump(main(json.loads(Path(sys.argv[1]).read_text()), *sys.argv[2:]), sys.stdout)

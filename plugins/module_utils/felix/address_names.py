@@ -11,13 +11,18 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
+    EMPTY_TABLE,
+    NftChain,
+    NftTable,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import AddressName
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, complement, union
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
 
-_destinations = re.compile(r"^-d ([0-9a-f.:/]+) ").findall
-_hairpins = re.compile(r"^-s ([0-9a-f.:]+)/(?:32|128) .* --to-source (\S+)").findall
+_destinations = re.compile(r"^(?:-d|ip6? daddr) ([0-9a-f.:/]+) ").findall
+_hairpins = re.compile(r"^(?:-s|ip6? daddr) ([0-9a-f.:]+)(?:/32|/128)? .* (?:--to-source|snat to) (\S+)").findall
 
 
 def address_names(before: RuleSet, after: RuleSet, pools: Sequence[Pool] = ()) -> list[AddressName]:
@@ -41,14 +46,27 @@ def address_names(before: RuleSet, after: RuleSet, pools: Sequence[Pool] = ()) -
 
 
 def _members(rule_sets: Iterable[RuleSet], set_ids: Sequence[str]) -> dict[Ranges, str]:
-    sets = [rules.find_set(names.set_name(rules.family, set_id)) for rules in rule_sets for set_id in set_ids]
-    return _networks(member for ipset in sets if ipset for member in ipset.members)
+    members: list[str] = []
+    for rules in rule_sets:
+        for name in (names.set_name(rules.family, set_id) for set_id in set_ids):
+            ipset, in_table = rules.find_set(name), _table(rules).sets.get(name)
+            members += [*(ipset.members if ipset else ()), *(in_table.elements if in_table else ())]
+    return _networks(members)
+
+
+def _table(rules: RuleSet) -> NftTable:
+    table = rules.tables.get(names.TABLE)
+    return table if isinstance(table, NftTable) else EMPTY_TABLE
 
 
 def _in_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, find: Callable[[str], list[Any]]) -> list[Any]:
-    """Return what a pattern finds in the rules of a chain, in both backends."""
-    return [match for rules in rule_sets for name, content in rules.iptables.items() if name.partition(" ")[0] == table
-            for rule in content.chains.get(chain, ()) for match in find(rule)]
+    """Return what a pattern finds in the rules of a chain, in both backends of iptables and in nftables."""
+    texts: list[str] = []
+    for rules in rule_sets:
+        texts += [rule for name, content in rules.iptables.items() if name.partition(" ")[0] == table
+                  for rule in content.chains.get(chain, ())]
+        texts += _table(rules).chains.get(names.nft_chain(table, chain), NftChain()).rules
+    return [match for rule in texts for match in find(rule)]
 
 
 def _of_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, kind: str) -> list[AddressName]:

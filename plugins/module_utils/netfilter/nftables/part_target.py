@@ -143,7 +143,7 @@ class PartTarget:
                 self.warnings.append(f"{self._label}: set {name[1:]} is no longer needed, but it is kept because "
                                      f"{user} uses it")
             else:
-                self._write(name, [], current.chains[name].declaration)
+                self._chains[name] = current.chains[name]._replace(rules=[])
                 self.warnings.append(f"{self._label}: chain {name} is no longer needed. It is emptied and not deleted, "
                                      f"because {user} leads to it")
 

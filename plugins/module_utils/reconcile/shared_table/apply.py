@@ -15,7 +15,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.owned_part import part_to_restore
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import PartPlan, plan_part
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_script import flag_script, part_script
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_script import (
+    flag_script,
+    part_script,
+)
 
 #: By address family.
 Plans = Mapping[str, PartPlan]

@@ -147,7 +147,8 @@ class SharedTablePlan:
         self._generation = generation if written is self.parts and tool.is_untouched() else None
         if options.verify:
             with timer.phase("verify"):
-                self._context.warnings += tool.verify(self.parts)
+                self._context.warnings += tool.verify({family: plan or written[family]
+                                                       for family, plan in self.parts.items()})
         return summarize()
 
 
