@@ -12,7 +12,5 @@ bugfixes:
   - verify - if both iptables backends have chains of Calico, Felix's process or the chains of the present pods tell
     which are in use. The advice could be to delete those.
   - verify - Calico's IPv6 chains are no longer missed if the node has none and the cluster has no IPv6 pool.
-  - verify - a node whose Felix uses nftables is ``ok`` with the note ``calico-nftables``. It was ``not compared``, or
-    ``differs`` for saved files.
   - service_loop_block - a cluster without a BGPConfiguration no longer gives a warning.
   - kube_nat_chains - no warning about ``nodeport_addresses`` if nftables mode has the node's address by default.

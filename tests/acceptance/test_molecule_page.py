@@ -15,6 +15,9 @@ import pytest
 from support.user_repository import TOP, Production, exported_items, write_files
 
 PAGE = (TOP / "docs/molecule.md").read_text()
+#: Prints the rules in the containers of the scenario.
+ALL_RULES = """label=metal.nodenet=$(printf %s "$(pwd -P)/molecule/nodenet" | sha256sum | cut -c1-8)
+for name in $(podman ps --quiet --filter "label=$label"); do podman exec "$name" rules.py print; done"""
 
 
 def blocks(language):
@@ -34,7 +37,7 @@ def inventory(production):
                                 "tcp": {"host": "127.0.0.1", "port": production.port}}],
             "node_name": "{{ inventory_hostname }}", "node_calico_nat": True, "node_persistence": False,
             "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16", "fd00:10:244::/48"]}},
-        "host_vars/second.yml": {"node_name": "node-2", "kube_nat_mode": "nftables",
+        "host_vars/second.yml": {"node_name": "node-2", "kube_nat_mode": "nftables", "calico_nat_dataplane": "nftables",
                                  "calico_nat_service_loop_block_action": "reject"},
         ".nodenet/plan.json": "{}"}
 
@@ -87,6 +90,7 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
         write_files(repository, {"host_vars/node-1.yml": variable})
         try:
             output = shell(retry, succeeds=False)
+            assert "nat-cali-nat-outgoing" in shell(ALL_RULES)
         finally:
             shell(destroy)
         assert failure in output

@@ -26,7 +26,6 @@ def alarms(findings):
 def test_a_node_without_an_outage_has_only_notes(tmp_path, state, node):
     findings = audit_files(assemble(state, tmp_path), tmp_path / node)
     assert alarms(findings) == []
-    assert ("calico-nftables" in [finding["code"] for finding in findings]) == (state == "healthy-nftables")
 
 
 @pytest.mark.parametrize("reason", ["pool", "configuration", "chain"])

@@ -166,3 +166,13 @@ def test_the_cluster_file_is_sent_once_to_each_of_fifty_nodes(tmp_path: Path) ->
     finally:
         for one in nodes.values():
             one.close()
+
+
+@pytest.mark.slow
+def test_a_cluster_without_a_bgp_configuration_is_no_reason_for_a_warning(fleet: Fleet) -> None:
+    objects = cluster(["10.244.1.5"], nodes=HOSTS)
+    assert {"IPPool", "BGPConfiguration"} & {item["kind"] for item in objects["items"]} == {"IPPool"}
+    fleet.write("cluster.json", objects)
+    run = fleet.playbook("plan", "--limit", "node1", "-e", "node_calico_nat=true").ok()
+    assert "service_loop_block" in fleet.read(".nodenet/plan.json")["hosts"]["node1"]
+    assert "BGPConfiguration" not in run.text

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import os
 import runpy
@@ -111,3 +112,14 @@ def test_a_lookup_in_the_inventory_has_no_network(tmp_path, production):
     directories = {f"MOLECULE_{name}_DIRECTORY": str(tmp_path) for name in ("SCENARIO", "PROJECT", "EPHEMERAL")}
     with pytest.raises(ScenarioError, match=r"(?s)without network access.*unreachable"):
         Scenario(directories, print).host_variables()
+
+
+@pytest.mark.parametrize(("rules", "passing"), [
+    ("", []), ("*nat\n:cali-fip-dnat - \nCOMMIT\n", ["iptables"]),
+    ("table ip calico {\n\tset cali40this-host {\n\t}\n}\n", ["nftables"]), ("table ip calico {\n}\n", []),
+    ("table ip6 calico {\n\tchain nat-cali-OUTPUT {\n\t}\n}\ncreate cali40this-host hash:ip\n", [])])
+def test_a_calico_scenario_passes_only_on_its_dataplane(rules, passing):
+    check = runpy.run_path(str(SHARED / "files/rules.py"))["check_dataplane"]
+    for dataplane in ("iptables", "nftables"):
+        with contextlib.nullcontext() if dataplane in passing else pytest.raises(SystemExit):
+            check(dataplane, rules)

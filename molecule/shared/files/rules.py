@@ -96,9 +96,8 @@ def foreign(rules: str) -> str:
     return EMPTY_TABLE_WITH_TOOL.sub("", lines)
 
 
-def check_dataplane(expected: str) -> None:
+def check_dataplane(expected: str, rules: str) -> None:
     """Exit unless this dataplane, and no other, has chains or sets of Calico."""
-    rules = current_rules()
     texts = {"iptables": CALICO_TABLE.sub("", rules), "nftables": "".join(CALICO_TABLE.findall(rules))}
     in_use = [name for name, text in texts.items() if re.search(r"cali-|cali[46]0", text)]
     if in_use != [expected]:
@@ -166,7 +165,7 @@ def main() -> None:
         print("\n".join(names))
         sys.exit(bool(names))
     elif command == "dataplane" and len(arguments) == 1:
-        check_dataplane(arguments[0])
+        check_dataplane(arguments[0], current_rules())
     elif command in ("predicted", "applied") and arguments in (["changed"], ["unchanged"]):
         check_report(command, arguments == ["changed"])
     else:

@@ -15,22 +15,18 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.old_tables import OLD_BACKEND
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.backend import felix_backend
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code, Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    FELIX_PROGRAMS,
-    PROXY_PROGRAMS,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 
-CALICO_NFTABLES = Code(
-    "calico-nftables", NOTE, "Felix uses its nftables dataplane. The diagnosis follows its rules, but they are not "
-    "compared with Calico's objects", "Nothing. Check single connections with metal.nodenet.explain", whole_node=True)
 _CHAINS = ("cali-",)
 
 
@@ -66,17 +62,11 @@ def _contested_backend(options: ModuleOptions, node: NodeState, objects: Sequenc
     return None
 
 
-def uses_nftables(context: RunContext) -> bool:
-    """Return whether Felix has its rules in nftables. A stopped Felix may have left that table in another mode."""
-    node = context.node
-    return "calico" in node.table_names() and not context.options.takeover and bool(
-        node.programs(FELIX_PROGRAMS) or not _has_chains(node, IPV4))
-
-
 def expects_calico(context: RunContext) -> bool:
     """Return False for a node whose rules only the collection manages, without those of Calico."""
     node, options = context.node, context.options
-    return bool(options.saves or other_agents(node) or (node.programs(PROXY_PROGRAMS) and not options.takeover)
+    return bool(options.saves or other_agents(node) or TABLE in node.table_names()
+                or (node.programs(PROXY_PROGRAMS) and not options.takeover)
                 or any(rules.dump.has_chain(_CHAINS) for rules in context.rules_to_remove()))
 
 
@@ -89,7 +79,7 @@ def without_unused_ipv6(detection: Detection[Any], node: NodeState) -> Detection
     params, detected, objects = detection.params, detection.detected or {}, detection.objects or ()
     if not isinstance(params, CalicoOptions) or detected.get("families", {}).get("source") != "default" or (
             "IPPool" not in kinds_read(objects) or any(map(_is_ipv6_pool, objects))
-            or _has_chains(node, IPV6) or not _has_chains(node, IPV4)):
+            or _has_rules(node, IPV6, params) or not _has_rules(node, IPV4, params)):
         return detection
     return replace(detection, params=replace(params, families=[IPV4]), detected={
         **detected, "families": {"value": [IPV4], "source": "no chain and no pool in IPv6"}})
@@ -98,6 +88,18 @@ def without_unused_ipv6(detection: Detection[Any], node: NodeState) -> Detection
 def _is_ipv6_pool(item: Any) -> bool:
     spec = item.get("spec") if isinstance(item, dict) and item.get("kind") == "IPPool" else None
     return isinstance(spec, dict) and ":" in str(spec.get("cidr"))
+
+
+def _has_rules(node: NodeState, family: str, options: CalicoOptions) -> bool:
+    """Return whether the dataplane in use has anything of Calico in a family."""
+    if options.nftables:
+        return f"{NFT_FAMILIES[family]} {TABLE}" in node.all_tables()
+    return _has_chains(node, family)
+
+
+def uses_only_nftables(node: NodeState) -> bool:
+    """Return whether Calico has a table in nftables, and no chains in iptables."""
+    return TABLE in node.table_names() and not _has_chains(node, IPV4)
 
 
 def _has_chains(node: NodeState, family: str) -> bool:

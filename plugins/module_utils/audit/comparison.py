@@ -12,11 +12,9 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.calico import (
-    CALICO_NFTABLES,
     calico_context,
     expects_calico,
     old_chains,
-    uses_nftables,
     without_unused_ipv6,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.services import ServiceComparison
@@ -27,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause impo
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import OTHER_PROXY
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     INFO,
     WARNING,
@@ -146,17 +145,14 @@ class Comparison(NamedTuple):
     def _compare(self, context: RunContext, changing: Mapping[str, States]) -> Compared:
         node, warnings = context.node, context.warnings
         is_managed = bool(self._earlier_runs(node).params)
-        if self.module is not KUBE_NAT_CHAINS:
-            if not is_managed and uses_nftables(context):
-                return Compared(RunResult(not_compared=CALICO_NFTABLES.message(
-                    "Calico's own rules are not compared, because Felix uses nftables")))
-            warnings += old_chains(self.params, node, self.objects or ())
         if self.by_default and not is_managed and not expects_calico(context):
             warnings.append(CALICO_NOT_FOUND.message(
                 "the cluster has Calico, but this node has neither Felix nor its rules, so they are not compared. Set "
                 "node_calico_nat: true to manage them, or false to leave them out"))
             return Compared(RunResult())
         detection: Detection[Any] = with_checked_kinds(self.module, self.detect(context), context)
+        if isinstance(detection.params, CalicoOptions) and not detection.params.nftables:
+            warnings += old_chains(self.params, node, self.objects or ())
         if not is_managed:
             detection = without_unused_ipv6(detection, node)
         services = ServiceComparison(detection, changing, context) if self._has_services else None

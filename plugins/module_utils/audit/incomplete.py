@@ -13,6 +13,7 @@ from dataclasses import replace
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.calico import uses_only_nftables
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_MISSING
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, missing_kinds
@@ -47,7 +48,7 @@ def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[RunResult
 
 def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Finding]] | None:
     if not isinstance(comparison.params, ProxyParams):
-        reason = _lacking_rules(node, comparison.module.tables)
+        reason = "" if uses_only_nftables(node) else _lacking_rules(node, comparison.module.tables)
         return (RunResult(not_compared=reason), []) if reason else None
     objects, params = comparison.objects, comparison.params
     kinds = [] if objects is None or params.allow_empty else missing_kinds(objects, ("Service", "EndpointSlice"))

@@ -5,10 +5,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNCERTAIN, UNKNOWN, WORKS, Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import PRIVATE
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import Pool
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import calico_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE, Code
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import ebpf_dataplanes
@@ -73,11 +76,15 @@ def unrouted_pod(view: NodeView, address: Ranges, pod: Pod) -> Cause | None:
                  "in no IPPool, so this node has no route to it")
 
 
-def _exempting_step(branch: Branch) -> Step | None:
-    """Return the rule that keeps packets from the rest of a nat chain in POSTROUTING, unless it is kube-proxy's."""
+def _exempting_step(branch: Branch, tables: Sequence[str] = ()) -> Step | None:
+    """Return the rule that keeps packets from the rest of a nat chain in POSTROUTING, unless it is kube-proxy's.
+
+    ``tables``: the tables of nftables that should masquerade. A rule in iptables cannot keep packets from them.
+    """
     return next((step for step in reversed(branch.all_steps()) if step.position and not step.mismatch
                  and step.effect in (rules.ACCEPT, rules.RETURN) and step.hook == "POSTROUTING"
-                 and step.table.startswith("nat") and not step.chain.startswith("KUBE-")), None)
+                 and (step.table in tables and step.chain.startswith("nat-") if tables
+                      else step.table.startswith("nat") and not step.chain.startswith("KUBE-"))), None)
 
 
 def _in_pool(view: NodeView, branch: Branch, pool: Pool, outcome: str) -> Cause:
@@ -89,9 +96,11 @@ def _in_pool(view: NodeView, branch: Branch, pool: Pool, outcome: str) -> Cause:
     text = f"{_KEPT}, although {title} has natOutgoing"
     step = next((step for step in reversed(branch.all_steps()) if _is_calicos(step) and step.mismatch), None)
     if step is None:
-        exempting = _exempting_step(branch)
-        return Cause(MASQUERADE_MISSING, f"{text}. They do not reach a rule in Calico's chain {_CALICO_CHAIN}",
-                     exempting, "because of", fix="Delete or restrict the rule" if exempting else "")
+        tables = [table for table, prefix in calico_tables(view).items() if prefix.startswith("filter-")]
+        exempting = _exempting_step(branch, tables)
+        return Cause(MASQUERADE_MISSING, f"{text}. They do not reach a rule in Calico's chain "
+                     f"{'nat-' if tables else ''}{_CALICO_CHAIN}", exempting, "because of",
+                     fix="Delete or restrict the rule" if exempting else "")
     name = next((word.lstrip("@") for word in step.mismatch.split() if word.endswith("masq-ipam-pools")), "")
     if name:
         return Cause(MASQUERADE_MISSING, f"{text}. The set {name} lacks its network", step)
