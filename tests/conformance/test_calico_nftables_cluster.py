@@ -77,7 +77,7 @@ def test_damage_differs_with_its_cause_and_effect(tmp_path, items, change, subje
     assert any(subject in str(finding["subject"]) for finding in of_module if finding["severity"] == "drift")
     assert "not-masqueraded" in [finding["code"] for finding in of_module]
     answer = explain(items, lambda node: SavedState(str(tmp_path / node)), pod_of_node1(items), "198.51.100.10:80")
-    assert answer.word == "No"
+    assert answer.word == "no"
     assert cause in {finding.code: finding.evidence for finding in answer.findings}["masquerade-missing"]
 
 

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import gzip
+import json
 import re
 
 import pytest
@@ -23,7 +24,6 @@ from support.audits import changes_between, with_changes
 from support.calico_audits import CALICO_MODULES, findings_in, request_for
 from support.calico_clusters import RECORDINGS, assemble
 from support.programs import running
-from support.user_repository import write_files
 
 pytestmark = pytest.mark.slow
 
@@ -45,6 +45,8 @@ def recorded(nft_node, tmp_path):
     """Load the table of a real Felix, run a stand-in for that Felix, and return the objects of its cluster."""
     listing = gzip.decompress((RECORDINGS / "healthy-nftables/node1.nft.gz").read_bytes()).decode()
     nft_node.exec("nft", "-f", "-", text=re.search(r"(?ms)^table ip calico \{$.*?^\}\n", listing)[0])
+    # With nftablesMode: Auto, Felix looks for a chain in this table.
+    nft_node.exec("nft", "add table ip kube-proxy; add chain ip kube-proxy services")
     with running("calico-felix", nft_node, tmp_path):
         yield assemble("healthy-nftables", tmp_path / "files")
 
@@ -89,9 +91,9 @@ def test_each_form_of_the_listing_can_be_audited(nft_node, tmp_path, settings):
          "metadata": {"namespace": "shop", "name": "web", "annotations": {
              "cni.projectcalico.org/floatingIPs": '["198.51.100.7", "2001:db8::7"]'}},
          "status": {"phase": "Running", "podIPs": [{"ip": "10.244.1.5"}, {"ip": "fd00:244::5"}]}}]
-    write_files(tmp_path, {"cluster.yml": {"kind": "List", "items": items}})
+    (tmp_path / "cluster.json").write_text(json.dumps({"kind": "List", "items": items}))
     for module in (calico_masq, floating_ip, service_loop_block):
-        result = nft_node.module(module=module, cluster=str(tmp_path / "cluster.yml"), remote_src=True,
+        result = nft_node.module(module=module, cluster=str(tmp_path / "cluster.json"), remote_src=True,
                                  node_name="node1")
         assert not result.get("failed"), result["msg"]
     request = request_for(items, CALICO_MODULES, node_name="node1", saves=str(tmp_path / "node1"))

@@ -94,16 +94,12 @@ def _has_rules(node: NodeState, family: str, options: CalicoOptions) -> bool:
     """Return whether the dataplane in use has anything of Calico in a family."""
     if options.nftables:
         return f"{NFT_FAMILIES[family]} {TABLE}" in node.all_tables()
-    return _has_chains(node, family)
+    return has_chains(node, family)
 
 
-def uses_only_nftables(node: NodeState) -> bool:
-    """Return whether Calico has a table in nftables, and no chains in iptables."""
-    return TABLE in node.table_names() and not _has_chains(node, IPV4)
-
-
-def _has_chains(node: NodeState, family: str) -> bool:
+def has_chains(node: NodeState, family: str, prefixes: Sequence[str] = _CHAINS) -> bool:
+    """Return whether a backend of iptables has such chains, by default those of Calico."""
     # The comparison reports the error if it needs these rules.
     with suppress(NetfilterError):
-        return any(dump.has_chain(_CHAINS) for dump in node.dumps(family).values())
+        return any(dump.has_chain(prefixes) for dump in node.dumps(family).values())
     return False

@@ -13,12 +13,16 @@ from dataclasses import replace
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.calico import uses_only_nftables
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.calico import has_chains
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_MISSING
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, missing_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose, node_findings
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.nftables_mode import configured_mode
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import configuration_of
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
@@ -33,6 +37,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import merge_backends
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.nft_tables import NFT_TABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
@@ -48,7 +53,7 @@ def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[RunResult
 
 def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Finding]] | None:
     if not isinstance(comparison.params, ProxyParams):
-        reason = "" if uses_only_nftables(node) else _lacking_rules(node, comparison.module.tables)
+        reason = _lacking_calico_rules(comparison, node)
         return (RunResult(not_compared=reason), []) if reason else None
     objects, params = comparison.objects, comparison.params
     kinds = [] if objects is None or params.allow_empty else missing_kinds(objects, ("Service", "EndpointSlice"))
@@ -73,6 +78,26 @@ def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Fin
             findings += _diagnose(params, objects or (), node, ports, cluster)
             reasons.append(f"Only the {sum(map(len, ports.values()))} service ports in the node's rules were checked")
     return RunResult(not_compared=". ".join(reasons), warnings=list(node.warnings)), findings
+
+
+def _lacking_calico_rules(comparison: Comparison, node: NodeState) -> str:
+    """Return which rules the files lack for the dataplane that Calico seems to use; empty if they have them."""
+    params = comparison.params
+    if not has_chains(node, IPV4):
+        if TABLE in node.table_names():
+            return ""
+        if isinstance(params, CalicoOptions) and not node.has(NFT_TABLES) and _may_use_nftables(
+                params, comparison.objects or (), node):
+            return ("Calico may use nftables, and the files of this node lack the output of nft list ruleset. "
+                    "metal.nodenet.collect saves all that an audit needs")
+    return _lacking_rules(node, comparison.module.tables)
+
+
+def _may_use_nftables(options: CalicoOptions, objects: Sequence[Any], node: NodeState) -> bool:
+    if "dataplane" not in options.unset:
+        return options.nftables
+    mode = configured_mode(configuration_of(node, objects, options.node_name or node.hostname()))
+    return mode == "enabled" or (mode == "auto" and not has_chains(node, IPV4, PROXY_CHAINS))
 
 
 def _lacking_rules(node: NodeState, tables: Sequence[str]) -> str:

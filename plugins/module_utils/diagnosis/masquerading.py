@@ -82,9 +82,10 @@ def _exempting_step(branch: Branch, tables: Sequence[str] = ()) -> Step | None:
     ``tables``: the tables of nftables that should masquerade. A rule in iptables cannot keep packets from them.
     """
     return next((step for step in reversed(branch.all_steps()) if step.position and not step.mismatch
-                 and step.effect in (rules.ACCEPT, rules.RETURN) and step.hook == "POSTROUTING"
-                 and (step.table in tables and step.chain.startswith("nat-") if tables
-                      else step.table.startswith("nat") and not step.chain.startswith("KUBE-"))), None)
+                 and step.effect in (rules.ACCEPT, rules.RETURN)
+                 and (step.hook == "nat-POSTROUTING" and step.table in tables if tables else
+                      step.hook == "POSTROUTING" and step.table.startswith("nat"))
+                 and not step.chain.startswith("KUBE-")), None)
 
 
 def _in_pool(view: NodeView, branch: Branch, pool: Pool, outcome: str) -> Cause:

@@ -13,12 +13,18 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources
     Configuration,
     of_cluster,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import supported_version
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import calico_version, supported_version
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
-#: The first version that follows kube-proxy by default.
-_AUTOMATIC = (3, 32)
+
+def configured_mode(configuration: Configuration) -> str:
+    """Return NFTablesMode in lower case, or its default. It is empty if that depends on an unknown version."""
+    mode: str = configuration.read("nftablesmode").value
+    version = supported_version(configuration.read("calicoversion").value)
+    if mode or version is None:
+        return mode
+    return "auto" if calico_version(version).follows_kube_proxy else "disabled"
 
 
 def nftables_mode(node: NodeState, objects: Sequence[Any], node_name: str) -> tuple[str | None, str]:
@@ -32,10 +38,7 @@ def nftables_mode(node: NodeState, objects: Sequence[Any], node_name: str) -> tu
         return None, ""
     warnings: list[str] = []
     configuration = Configuration([*node.read(LOCAL_SOURCES), *of_cluster(objects, node_name, warnings)], warnings)
-    mode: str = configuration.read("nftablesmode").value
-    version = supported_version(configuration.read("calicoversion").value)
-    if not mode and version is not None:
-        mode = "auto" if tuple(map(int, version.split("."))) >= _AUTOMATIC else "disabled"
+    mode = configured_mode(configuration)
     if "operator" in configuration.read("clustertype").value.split(","):
         return mode, "operator"
     return mode, "environment" * bool(Configuration(node.read(LOCAL_SOURCES), warnings).read("nftablesmode").value)

@@ -49,7 +49,9 @@ def read_bgp_configuration(raws: Iterable[object], is_optional: bool = False) ->
     for item in read_objects("bgp_configuration", raws, ("BGPConfiguration",), warnings):
         check_calico_api(item)
         if item.name != _DEFAULT:
-            item.warn("metadata.name", item.name, f"is ignored: Calico reads service CIDRs only from {_DEFAULT}")
+            # The BGPConfiguration of a single node usually has other settings only.
+            if any(item.mapping(item.raw, "spec", "spec").get(key) for key in _CIDR_LISTS):
+                item.warn("metadata.name", item.name, f"is ignored: Calico reads service CIDRs only from {_DEFAULT}")
         elif default is not None and default.raw.get("spec") != item.raw.get("spec"):
             raise item.error("metadata.name", item.name, "occurs twice with different content")
         else:

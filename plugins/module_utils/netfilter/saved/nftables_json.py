@@ -181,6 +181,12 @@ def _translation(kind: str, body: Mapping[str, Any]) -> str:
                                   target and f"to {target}", ",".join(_listed(body.get("flags")))]))
 
 
+def _reject(body: Mapping[str, Any]) -> str:
+    answer = _fields(body, "type", "expr")
+    # With -n, nft has the number of the default answer, port-unreachable.
+    return "reject" if answer in ("", "icmp 3", "icmpv6 4") else f"reject with {answer}"
+
+
 def _limit(body: Any) -> str:
     if isinstance(body, str):
         return f"limit name {_quoted(body)}"
@@ -197,7 +203,7 @@ _STATEMENTS: dict[str, Callable[[Any], str]] = {
     "mangle": lambda one: f"{_value(one['key'])} set {_value(one['value'], _spelling(_value(one['key'])))}",
     "counter": lambda one: f"counter name {_quoted(one)}" if isinstance(one, str) else "counter packets 0 bytes 0",
     "log": lambda one: f"log prefix {_quoted(one['prefix'])}" if "prefix" in one else "log",
-    "reject": lambda one: f"reject with {_fields(one, 'type', 'expr')}" if one else "reject",
+    "reject": _reject,
     "limit": _limit,
     "set": lambda one: _update(f"{one['op']} {one['set']}", one["elem"], one),
     "meter": lambda one: _update(f"meter {one['name']}", one["key"], one),

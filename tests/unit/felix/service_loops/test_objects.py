@@ -62,6 +62,10 @@ def test_ranges_of_a_bgp_configuration() -> None:
     assert warnings == []
 
 
+def test_a_cluster_needs_no_default_bgp_configuration() -> None:
+    assert read_bgp_configuration([bgp("node.node1")], is_optional=True) == ([], [])
+
+
 def test_only_the_default_bgp_configuration_counts() -> None:
     other = bgp("node.node1", serviceClusterIPs=["10.0.0.0/8"])
     found, warnings = read_bgp_configuration([other, {"kind": "Node"}])
