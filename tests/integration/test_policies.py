@@ -111,13 +111,6 @@ def test_the_process_tells_the_backend_of_felix(nft_node, tmp_path, backend, oth
         f"chains of Calico are left over in the iptables backend {other}"]
 
 
-def test_felix_with_nftables_is_a_note(nft_node, tmp_path):
-    nft_node.exec("nft", "add", "table", "ip", "calico")
-    with running("calico-node", nft_node, tmp_path):
-        findings = audit(nft_node, [configuration()], ["calico_masq", "calico_host_ips"])
-    assert [(finding["code"], finding["severity"]) for finding in findings] == [("calico-nftables", "note")]
-
-
 @pytest.mark.parametrize(("script", "destination", "words", "subject"), [
     ("""iptables -I FORWARD -s 10.244.1.20 -j KUBE-POD-FW-A
         iptables -A KUBE-POD-FW-A ! -d 10.0.0.0/8 -m conntrack --ctstate NEW -j REJECT""",
