@@ -14,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied i
 _NOT_LISTED = frozenset((
     "cluster", "services", "endpoint_slices", "pools", "hosts", "mappings", "objects", "cidrs", "bgp_configuration",
     "addresses", "state", "allow_empty", "strict", "lock_timeout", "takeover", "verify"))
-_FIRST = ("mode", "backend")
+_FIRST = ("mode", "dataplane", "backend")
 
 
 def option_changes(stored: Configuration, new: Configuration,

@@ -3,8 +3,8 @@ argument_specs:
   main:
     short_description: Install the packages, kernel module and sysctls that service and pod NAT needs
     description:
-      - Installs iptables and ipset, loads the kernel module C(br_netfilter), and sets the sysctls for forwarding. All
-        changes persist across reboots.
+      - Installs iptables and ipset or nft, loads the kernel module C(br_netfilter), and sets the sysctls for forwarding.
+        All changes persist across reboots.
       - Does not write iptables rules.
     author:
       - The metal.nodenet authors
@@ -23,13 +23,15 @@ argument_specs:
         default: []
       prerequisites_iptables:
         description:
-          - Install iptables and ipset. The role C(node) leaves them out if C(kube_nat_mode) is V(nftables) and it
-            manages no rules of Calico.
+          - Install iptables and ipset. The role C(node) leaves them out if it writes only to nftables. For that,
+            C(kube_nat_mode) must be V(nftables) if it manages service rules, and C(calico_nat_dataplane) if it manages
+            rules of Calico.
         type: bool
         default: true
       prerequisites_nftables:
         description:
-          - Install nft. The role C(node) does so if C(kube_nat_mode) is V(nftables).
+          - Install nft. The role C(node) does so if C(kube_nat_mode) or C(calico_nat_dataplane) is V(nftables).
+            Set V(true) if a node lacks nft and you leave both to detection.
         type: bool
         default: false
       prerequisites_br_netfilter:

@@ -24,6 +24,14 @@ prerequisites_sysctls:
     reason: node ports do not accept connections to loopback addresses
     option: prerequisites_route_localnet
 prerequisites_enabled_sysctls: "{{ prerequisites_sysctls | selectattr('enabled') }}"
+# For the role node: the mode of kube-proxy and the dataplanes of the Calico modules, as far as it manages their rules.
+prerequisites_dataplanes: >-
+  {{ ([kube_nat_mode | default('auto')] if node_kube_nat | bool or not node_calico_nat | bool else []) +
+     (prerequisites_calico_dataplanes if node_calico_nat | bool else []) }}
+prerequisites_calico_dataplanes:
+  - "{{ calico_nat_dataplane | default('auto') }}"
+  - "{{ calico_nat_masq_dataplane | default(calico_nat_dataplane | default('auto'), true) }}"
+  - "{{ calico_nat_floating_ip_dataplane | default(calico_nat_dataplane | default('auto'), true) }}"
 # What files/inspect.sh has found.
 prerequisites_node: "{{ prerequisites_inspection.stdout | from_yaml }}"
 prerequisites_commands: >-

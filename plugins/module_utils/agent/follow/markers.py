@@ -6,10 +6,13 @@
 from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import EXISTS, HAS_RULES
 
 #: Table and name of the marker chains that are never empty.
 _NEVER_EMPTY = (["nat", "KUBE-SERVICES"], ["nat", "KUBE-POSTROUTING"])
+#: The ends of the names of Calico's chains in nftables whose rules come from objects.
+_MAY_BE_EMPTY = (names.NAT_OUTGOING, names.FIP_DNAT, names.FIP_SNAT, names.CIDR_BLOCK)
 
 
 def with_lasting_markers(configuration: Configuration) -> Configuration:
@@ -19,7 +22,10 @@ def with_lasting_markers(configuration: Configuration) -> Configuration:
         rules = [[*place, EXISTS if kind == HAS_RULES and place[2:] not in _NEVER_EMPTY else kind, rule]
                  for *place, kind, rule in markers["rules"]]
         sets = dict.fromkeys(markers["sets"], False)
-    except (KeyError, TypeError, ValueError):
+        chains = [[*place, chain] for *place, chain in markers.get("nftables", ()) if not chain.endswith(_MAY_BE_EMPTY)]
+        nftables_sets = [[*place, False] for *place, _needs_elements in markers.get("nftables_sets", ())]
+    except (KeyError, TypeError, ValueError, AttributeError):
         # The check of the markers reports the damage.
         return configuration
-    return configuration._replace(markers={**markers, "rules": rules, "sets": sets})
+    return configuration._replace(markers={"rules": rules, "sets": sets, "nftables": chains,
+                                           "nftables_sets": nftables_sets})

@@ -79,7 +79,7 @@ class ModuleUpdater:
         self._rules: Sequence[CurrentRules] | None = ()
         #: What the last successful update depended on.
         self._input: object = None
-        #: The rules that it has left, as far as that is cheap to find out. Empty if the module also has sets, or if
+        #: The rules that it has left, as far as that is cheap to find out. Empty if the module also has ipsets, or if
         #: another program has changed rules since the last comparison.
         self._fingerprints: list[object] = []
         self._warnings: set[str] = set()
@@ -118,7 +118,7 @@ class ModuleUpdater:
             plan.hand_over(self._known)
         self._rules = None if done.plans[0].name == "nftables" else [
             one._replace(dump=self._known.dumps(one.tool.family)[one.tool.backend]) for one in context.rules()]
-        has_sets = bool(module.absent_state(IPV4).owned_sets)
+        has_sets = self._rules is not None and bool(module.absent_state(IPV4).owned_sets)
         # On legacy, the update itself can change the fingerprints. That cannot be told from a change by another program
         # at the same time, so the next check reads the rules.
         self._fingerprints = before if before and not has_sets and self._read_fingerprints() == before else []

@@ -9,13 +9,14 @@ rules of a large node that often would be too slow.
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import iptables_of_backend
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules, is_dormant
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_sets import has_elements
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import HAS_RULE, HAS_RULES
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
@@ -30,6 +31,7 @@ def find_markers(done: RunResult) -> dict[str, Any]:
 
     ``rules`` is a list of markers: family, backend, table, chain, kind, and a rule or ``""``. ``sets`` tells for the
     name of each set whether it must have members. ``nftables`` has family, table and name of chains that have rules.
+    ``nftables_sets`` has family, table and name of sets, and whether each must have elements.
     """
     return {"rules": [], "sets": {}, **(done.plans[0].markers() if done.plans else {})}
 
@@ -50,13 +52,9 @@ class MarkerCheck:
         try:
             rules = [tuple(map(str, marker)) for marker in markers["rules"]]
             sets = dict(markers["sets"])
-            chains = [tuple(map(str, marker)) for marker in markers.get("nftables", ())]
             missing = [text for family, backend, table, chain, kind, rule in rules
                        for text in self._missing_rule(family, backend, table, chain, kind, rule)]
-            missing += [f"rules of chain {chain} in nftables table {family} {table}" for family, table, chain in chains
-                        if not has_rules(family, table, chain)]
-            missing += [f"hooks of the dormant nftables table {family} {table}"
-                        for family, table in sorted({marker[:2] for marker in chains}) if is_dormant(family, table)]
+            missing += _missing_in_nftables(markers)
         except (KeyError, ValueError, TypeError):
             raise StateError(f"{path} is damaged: its markers are not valid") from None
         return [*missing, *self._missing_sets(sets)]
@@ -85,6 +83,22 @@ class MarkerCheck:
         if (family, backend) not in self._tools:
             self._tools[family, backend] = iptables_of_backend(family, backend, _LOCK_TIMEOUT)
         return self._tools[family, backend]
+
+
+def _missing_in_nftables(markers: Mapping[str, Any]) -> Iterator[str]:
+    chains = [tuple(map(str, marker)) for marker in markers.get("nftables", ())]
+    for family, table, chain in chains:
+        if not has_rules(family, table, chain):
+            yield f"rules of chain {chain} in nftables table {family} {table}"
+    for family, table in sorted({marker[:2] for marker in chains}):
+        if is_dormant(family, table):
+            yield f"hooks of the dormant nftables table {family} {table}"
+    for family, table, name, needs_elements in markers.get("nftables_sets", ()):
+        is_filled = has_elements(str(family), str(table), str(name))
+        if is_filled is None:
+            yield f"set {name} in nftables table {family} {table}"
+        elif needs_elements and not is_filled:
+            yield f"elements of set {name} in nftables table {family} {table}"
 
 
 def _has_equal_rule(rule: str, rules: Sequence[str], family: str) -> bool:
