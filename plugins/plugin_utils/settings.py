@@ -106,6 +106,8 @@ def task_options(module: str, arguments: Mapping[str, Any], variables: Variables
         options = Options({**arguments, **given.values}, given.variables)
         if is_node:
             _warn_about_state_dirs(module, variables)
+        if is_node and module in CALICO_MODULES and (mode := _proxy_mode(variables)):
+            options.values["kube_proxy_mode"] = mode
         _add_playbook_options(module, options, variables.get("fleet_options") or {})
     else:
         given = _named_options(variables)
@@ -227,6 +229,20 @@ def _plan_of(module: str, name: str, plans: Any) -> Any:
 def _with_a_value(values: Mapping[str, Any]) -> dict[str, Any]:
     return {option: value for option, value in values.items()
             if value is not None and (value or option not in _NOT_EMPTY)}
+
+
+def _proxy_mode(variables: Variables) -> str:
+    """Return the mode that the role ``node`` has just given kube-proxy's rules; empty if it does not manage them.
+
+    Calico's dataplane can follow that mode, and in check mode the node still shows the old one.
+    """
+    result = variables.raw.get("kube_nat_result")
+    if not result or any(result.get(key) for key in ("skipped", "failed", "not_compared")):
+        return ""
+    if (variables.get("kube_nat_state") or variables.get("node_state")) == "absent":
+        return "iptables"
+    mode = (result.get("detected") or {}).get("mode", {}).get("value") or variables.get("kube_nat_mode")
+    return "nftables" if mode == "nftables" else "iptables"
 
 
 def _warn_about_state_dirs(module: str, variables: Variables) -> None:

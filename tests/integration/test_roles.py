@@ -129,14 +129,18 @@ def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, ve
     assert result in done.flat, done.text
 
 
-def test_nftables_mode_needs_nft_and_no_iptables(fleet: Fleet) -> None:
+@pytest.mark.parametrize("calico", [{}, {
+    "node_calico_nat": True, "calico_nat_dataplane": "nftables", "calico_nat_floating_ip_mappings": [],
+    "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}],
+    "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"]}], ids=["alone", "with Calico"])
+def test_nftables_mode_needs_nft_and_no_iptables(fleet: Fleet, calico: dict[str, Any]) -> None:
     def without(*tools: str) -> dict[str, str]:
         return in_mounts(fleet.folder, *(f"mount --bind /dev/null /usr/sbin/{name}"
                                          for name in ("xtables-nft-multi", "xtables-legacy-multi", "ipset", *tools)))
 
     one = fleet.nodes["node-1"]
     variables = {"kube_nat_mode": "nftables", "kube_nat_services": [service()], "persistence_units": "never",
-                 "node_prerequisites": False, **without()}
+                 "node_prerequisites": False, **without(), **calico}
     fleet.playbook("apply", **variables).ok()
     assert "default/web" in one.exec("nft", "list", "ruleset")
     fleet.playbook("apply", **{**variables, "kube_nat_services": [service("api")]},
@@ -148,7 +152,8 @@ def test_nftables_mode_needs_nft_and_no_iptables(fleet: Fleet) -> None:
     (fleet.folder / "library").mkdir()
     (fleet.folder / "library" / "show_packages.py").write_text(PACKAGES)
     done = fleet.role("node", "-v", tasks_from="prerequisites", **{**DISABLED, "prerequisites_install": True},
-                      **without("nft"), kube_nat_mode="nftables", ansible_package_use="ansible.legacy.show_packages")
+                      **without("nft"), kube_nat_mode="nftables", ansible_package_use="ansible.legacy.show_packages",
+                      **calico)
     assert re.search(r"msg: installs (kmod )?nftables$", done.ok().stdout, re.MULTILINE)
 
 

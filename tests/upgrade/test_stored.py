@@ -16,7 +16,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.filter.read_plan import read_plan
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
-from ansible_collections.metal.nodenet.plugins.modules import floating_ip
+from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import SnapshotFolder
 from support.agent import Agent
@@ -143,6 +143,20 @@ def test_roll_back_waits_for_the_deadline(old):
 def test_a_guard_that_knows_no_nftables_does_not_allow_that_mode(old):
     assert "cannot roll back mode nftables" in old.module(objects(3), guard="run-3", mode="nftables")["msg"]
     old.check_has(3)
+
+
+@pytest.mark.sampled(every=3)
+def test_a_guard_of_a_release_does_not_allow_calico_in_nftables(old):
+    result = old.module(objects(3), module=calico_masq, guard="run-3", dataplane="nftables")
+    assert "cannot roll back the tables calico" in result["msg"]
+    old.check_has(3)
+
+
+@pytest.mark.sampled(every=3)
+def test_a_snapshot_of_a_release_leaves_the_tables_calico(old):
+    old.node.exec("nft", "add table ip calico; add chain ip calico nat-cali-nat-outgoing")
+    old.guard("rolled_back", "run-3")
+    assert "nat-cali-nat-outgoing" in old.node.exec("nft", "list", "table", "ip", "calico")
 
 
 def test_a_plan_accepts_only_its_input(old):

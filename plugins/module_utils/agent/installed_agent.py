@@ -26,14 +26,19 @@ def agent_path(state_dir: StateDir) -> str:
     return state_dir.file(AGENT, "nodenet.pyz")
 
 
-def reads_current_formats(path: str) -> bool:
-    """Return True if the agent in a file reads all formats that this release writes."""
+def formats_of(path: str) -> dict[str, int]:
+    """Return the version of each format that the agent in a file reads. Empty if the file does not tell."""
     try:
         with zipfile.ZipFile(path) as archive:
-            known = json.loads(archive.read(AGENT_MANIFEST))
-        return all(known[name] >= version for name, version in AGENT_FORMATS.items())
+            return dict(json.loads(archive.read(AGENT_MANIFEST)))
     except (OSError, KeyError, ValueError, zipfile.BadZipFile):
-        return False
+        return {}
+
+
+def reads_current_formats(path: str) -> bool:
+    """Return True if the agent in a file reads all formats that this release writes."""
+    known = formats_of(path)
+    return all(known.get(name, 0) >= version for name, version in AGENT_FORMATS.items())
 
 
 def check_agent(state_dir: StateDir) -> None:

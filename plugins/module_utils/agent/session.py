@@ -20,12 +20,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.earlier_runs i
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import find_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import (
     check_agent,
+    formats_of,
     reads_current_formats,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.option_changes import option_changes
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.result_cache import ResultCache, is_cacheable
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import TABLE as CALICO_TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
@@ -41,6 +43,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions, RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_APPLIED
 
 
 def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, context: RunContext) -> RunResult:
@@ -70,8 +73,8 @@ def _run(module: ModuleDefinition[ModuleOptions], found: Detection[ModuleOptions
         state_dir.check_versions()
         if options.remember:
             check_agent(state_dir)
-        if options.guard is not None and found.table:
-            _check_guard_covers_nftables(state_dir)
+        if options.guard is not None:
+            _check_guard_can_roll_back(state_dir, module, found, context)
         guard.begin_write(state_dir, options.guard, module.name)
 
     cache, cached = None, None
@@ -102,13 +105,27 @@ def _run(module: ModuleDefinition[ModuleOptions], found: Detection[ModuleOptions
     return done._replace(remembered=_store(state_dir, configuration, options, done, before_write))
 
 
-def _check_guard_covers_nftables(state_dir: StateDir) -> None:
-    """Raise ``StateError`` if the guard is of a release that cannot roll back tables of nftables."""
+def _check_guard_can_roll_back(state_dir: StateDir, module: ModuleDefinition[ModuleOptions],
+                               found: Detection[ModuleOptions], context: RunContext) -> None:
+    """Raise ``StateError`` if the guard could not undo this run."""
     armed = guard.read_armed(state_dir)
-    if armed and not reads_current_formats(armed.agent) and not (
-            state_dir.read_json(*guard.SNAPSHOT) or {}).get("nftables"):
-        raise StateError(f"guard: an older release armed the guard of run {armed.run_id}, and cannot roll back mode "
-                         "nftables. Confirm that run or roll it back, then arm a new guard.")
+    if armed is None:
+        return
+
+    def lacks(key: str) -> bool:
+        return not (state_dir.read_json(*guard.SNAPSHOT) or {}).get(key)
+
+    older = f"an older release armed the guard of run {armed.run_id}"
+    if module.absent_part and (found.table or CALICO_TABLE in context.node.table_names()) and lacks("calico"):
+        problem = (f"the guard of run {armed.run_id} cannot roll back the tables {CALICO_TABLE}, because an older "
+                   "release armed it, or nft could not read them")
+    elif found.table and not reads_current_formats(armed.agent) and lacks("nftables"):
+        problem = f"{older}, and cannot roll back mode nftables"
+    elif context.options.remember and 0 < formats_of(armed.agent).get(LAST_APPLIED.name, 0) < LAST_APPLIED.version:
+        problem = f"{older}, and would not roll back after this release has stored a configuration"
+    else:
+        return
+    raise StateError(f"guard: {problem}. Confirm that run or roll it back, then arm a new guard.")
 
 
 def _lock(state_dir: StateDir, options: RunOptions, module: str) -> contextlib.AbstractContextManager[None]:

@@ -9,8 +9,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored import versio
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import Format
 
 # The state directory of a node.
-LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied])
-ROLLBACK_SNAPSHOT = Format("rollback snapshot", [version_1.rollback_snapshot])
+#: Version 3 adds Calico's dataplane ``nftables``, and the markers for its sets.
+LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied, dict])
+#: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
+ROLLBACK_SNAPSHOT = Format("rollback snapshot", [version_1.rollback_snapshot, lambda old: {**old, "calico": {}}])
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
@@ -22,7 +24,8 @@ RUNTIME_RECORD = Format("runtime record")
 #: Snapshots on the controller, and their copies on nodes. Each version only adds kinds and fields.
 #: Version 3 adds the markers of ``cluster/kinds.py``.
 #: Version 4 adds what the checks of the pod network read, and in archives the workloads.
-CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict], key="nodenet_format")
+#: Version 5 adds ``nftablesMarkMask`` of a FelixConfiguration.
+CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict], key="nodenet_format")
 
 # Only on the controller.
 PLAN = Format("plan", [version_1.plan], key="plan_format")

@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import
 
 #: Options that do not describe the desired state, and the input, which is compared by its effect on rules.
 _NOT_FIXED = ("cluster", "cluster_sha256", "remote_src", "services", "endpoint_slices", "guard", "expect_plan",
-              "refuse", "review", "diff_limit", "lock_timeout", "takeover", "verify")
+              "refuse", "review", "diff_limit", "lock_timeout", "takeover", "verify", "kube_proxy_mode")
 
 
 def with_options(module: str, arguments: Mapping[str, Any], result: Mapping[str, Any]) -> dict[str, Any]:

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT, PLAN
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.version_3 import as_version_3
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.version_4 import as_version_4
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import sha256_of, write_private
 
 #: The parts of ``review``, which only a plan for current endpoints has.
@@ -59,9 +60,10 @@ def is_planned_input(plan: Mapping[str, Any], snapshot: str) -> bool:
     if not planned or not snapshot:
         return not planned and not snapshot
     version = plan["snapshot"].get("format")
-    if version not in (1, 2, 3):
+    if version not in (1, 2, 3, 4):
         return bool(planned == sha256_of(snapshot))
-    items = as_version_3(load_items(snapshot) if version == 3 else without_markers(load_items(snapshot)))
+    items = load_items(snapshot) if version >= 3 else without_markers(load_items(snapshot))
+    items = as_version_4(items) if version == 4 else as_version_3(items)
     documents = version_1.cluster_snapshots(items) if version == 1 else [
         {CLUSTER_SNAPSHOT.key: version, "apiVersion": "v1", "kind": "List", "items": items}]
     return any(hashlib.sha256(compress_document(document)).hexdigest() == planned for document in documents)

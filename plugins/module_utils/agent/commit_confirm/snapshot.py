@@ -10,6 +10,7 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.owned import TABLES, OwnedState
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.parts import read_parts
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.tables import read_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
@@ -47,6 +48,8 @@ class Snapshot(NamedTuple):
     applied: Mapping[str, Configuration]
     #: The text of kube-proxy's table in nftables by family, None if there was none.
     tables: Mapping[str, str | None] = {}
+    #: The same for what the modules own of the tables ``calico``. Empty if that is unknown.
+    parts: Mapping[str, str | None] = {}
 
 
 def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
@@ -59,7 +62,8 @@ def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
         current = read_rules(node, family, AUTO) if family in tools else []
         families[family] = FamilySnapshot({one.tool.backend: owned.select(one.dump.tables) for one in current},
                                           node.sets(sorted(owned.sets), needed=False))
-    return Snapshot(families, {one.module: one for one in last_applied.read_all(state_dir)}, read_tables(node))
+    return Snapshot(families, {one.module: one for one in last_applied.read_all(state_dir)}, read_tables(node),
+                    read_parts(node))
 
 
 def find_all_tools(node: NodeState) -> dict[str, IptablesTools]:
@@ -90,7 +94,8 @@ def write_snapshot(state_dir: StateDir, snapshot: Snapshot, path: tuple[str, str
                  for name, one in content.sets.items()},
     } for family, content in snapshot.families.items()}
     applied = {module: LAST_APPLIED.stamp(one.to_json()) for module, one in snapshot.applied.items()}
-    state_dir.write_json({"families": families, "applied": applied, "nftables": dict(snapshot.tables)}, *path)
+    state_dir.write_json({"families": families, "applied": applied, "nftables": dict(snapshot.tables),
+                          "calico": dict(snapshot.parts)}, *path)
 
 
 def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None:
@@ -106,7 +111,8 @@ def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None
              for name, one in content["sets"].items()},
         ) for family, content in found["families"].items()}
         return Snapshot(families, {module: Configuration.from_json(LAST_APPLIED.read(content, file), file, module)
-                                   for module, content in found["applied"].items()}, dict(found["nftables"]))
+                                   for module, content in found["applied"].items()},
+                        dict(found["nftables"]), dict(found["calico"]))
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         raise StateError(f"{file} is damaged: {error!r}") from None
 

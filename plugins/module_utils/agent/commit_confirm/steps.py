@@ -5,10 +5,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple, Union
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.owned import TABLES, OwnedState
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.parts import (
+    PART_OWNERS,
+    PartStep,
+    floating_ip_rules,
+    parse_parts,
+    plan_parts,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.snapshot import (
     FamilySnapshot,
     Snapshot,
@@ -39,6 +46,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
     DesiredTable,
     Tables,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs, set_diffs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import SetChange, undo_sets
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan
@@ -68,9 +76,15 @@ class RollbackStep(NamedTuple):
     sets: list[SetChange]
     #: Flows that will be stale.
     stale_flows: list[FlowSelector]
+    #: The labels of the steps that restore what replaces the rules which this one removes.
+    needs: Collection[str] = ()
 
     def __bool__(self) -> bool:
         return bool(self.plan) or bool(self.sets)
+
+    def has_chains_of(self, modules: Collection[str]) -> bool:
+        """Return True if one of these modules has a chain in this family and backend now."""
+        return _has_chains(self.plan.family, modules, [self.change.state.current.dump.tables])
 
     @property
     def label(self) -> str:
@@ -96,7 +110,7 @@ class RollbackStep(NamedTuple):
 
 
 #: One step of a rollback.
-Step = Union[RollbackStep, TableStep]
+Step = Union[RollbackStep, TableStep, PartStep]
 
 
 def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState, rebooted: bool = False) -> list[Step]:
@@ -110,15 +124,45 @@ def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState, re
         # This fails if the node has lost its iptables since the snapshot.
         tools[IPV4] = node.tools(IPV4)
     families = dict.fromkeys((*snapshot.families, *node.families(include_disabled=True)))
-    steps: list[Step] = [step for family in families if family in tools for step in _plan_family(
-        node, tools[family], snapshot.families.get(family, FamilySnapshot({}, {})), modules, rebooted)]
+    parts = parse_parts(snapshot.parts)
+    steps = [step for family in families if family in tools for step in _plan_family(
+        node, tools[family], snapshot.families.get(family, FamilySnapshot({}, {})), modules, rebooted,
+        floating_ip_rules(parts.get(family)))]
+    # If a mode or a dataplane has changed since, the old rules must be complete before the new ones are removed.
+    first, last = _plan_parts(node, snapshot, parts, modules, rebooted, steps)
+    if first:
+        steps = [step._replace(needs=[first.label]) if step.has_chains_of(first.modules) else step for step in steps]
+    last = last._replace(needs=[step.label for step in steps])
     tables = plan_tables(node, snapshot.tables, modules, rebooted)
-    # If the mode of kube-proxy has changed since, the old rules must be complete before the new ones are removed.
-    return [*tables, *steps] if any(snapshot.tables.values()) else [*steps, *tables]
+    return [*tables, first, *steps, last] if any(snapshot.tables.values()) else [first, *steps, *tables, last]
+
+
+def _plan_parts(node: NodeState, snapshot: Snapshot, parts: Mapping[str, NftTable], modules: Collection[str],
+                rebooted: bool, steps: Sequence[RollbackStep]) -> tuple[PartStep, PartStep]:
+    """Return the steps for the tables ``calico``: of the modules that had no rules in iptables, and of the others."""
+    def is_lost(module: str) -> bool:
+        return rebooted and felix_names.TABLE not in node.table_names() and not any(
+            step.has_chains_of([module]) for step in steps)
+
+    owners = [name for name in PART_OWNERS if name in modules or is_lost(name)]
+    in_iptables = [name for name in owners if any(
+        _has_chains(family, [name], saved.tables.values()) for family, saved in snapshot.families.items())]
+    floating_ips = {family: [rule for tables in saved.tables.values() if "nat" in tables
+                             for rule in tables["nat"].chains.get(felix_names.FIP_DNAT, ())]
+                    for family, saved in snapshot.families.items()}
+    return (plan_parts(node, parts, [name for name in owners if name not in in_iptables], floating_ips),
+            plan_parts(node, parts, in_iptables, floating_ips))
+
+
+def _has_chains(family: str, modules: Collection[str], backends: Iterable[Tables]) -> bool:
+    """Return True if one of these modules has a chain in iptables."""
+    owned = OwnedState(family, modules)
+    return any(chains for tables in backends for chains in owned.chains(tables).values())
 
 
 def _plan_family(node: NodeState, tools: IptablesTools, snapshot: FamilySnapshot, modules: Collection[str],
-                 rebooted: bool) -> Iterator[RollbackStep]:
+                 rebooted: bool, nftables_floating_ips: Sequence[str]) -> Iterator[RollbackStep]:
+    """``nftables_floating_ips``: the rules for floating IPs that the snapshot has in nftables. Their flows stay."""
     family = tools.family
     current = {one.tool.backend: one for one in read_rules(node, family, AUTO)}
     if rebooted:
@@ -137,7 +181,8 @@ def _plan_family(node: NodeState, tools: IptablesTools, snapshot: FamilySnapshot
     ordered = sorted(current.values(), key=lambda one: one.tool.backend in snapshot.tables)
     for one in ordered:
         own_changes = [change for change in changes if one is (ordered[0] if change.before else ordered[-1])]
-        yield _plan_step(owned, one, snapshot.tables.get(one.tool.backend, {}), own_changes, node)
+        yield _plan_step(owned, one, snapshot.tables.get(one.tool.backend, {}), own_changes, node,
+                         nftables_floating_ips)
 
 
 def _exists(owned: OwnedState, current: Iterable[CurrentRules], node: NodeState) -> bool:
@@ -147,7 +192,7 @@ def _exists(owned: OwnedState, current: Iterable[CurrentRules], node: NodeState)
 
 
 def _plan_step(owned: OwnedState, current: CurrentRules, before: Tables, changes: list[SetChange],
-               node: NodeState) -> RollbackStep:
+               node: NodeState, nftables_floating_ips: Sequence[str]) -> RollbackStep:
     now = current.dump.tables
     plan = owned.plan_between(before, now)
     sets = node.sets((change.name for change in changes), needed=any(change.before for change in changes))
@@ -157,19 +202,20 @@ def _plan_step(owned: OwnedState, current: CurrentRules, before: Tables, changes
     state = FamilyState(current, DesiredState(owned.family, tables), sets, Ipset())
     undo_plan = undo(plan, now)
     return RollbackStep(PlannedChange(state, plan, changes), undo_plan, undo_sets(changes, sets),
-                        _stale_flows(owned, now, before, node) if undo_plan else [])
+                        _stale_flows(owned, now, before, node, nftables_floating_ips) if undo_plan else [])
 
 
-def _stale_flows(owned: OwnedState, now: Tables, before: Tables, node: NodeState) -> list[FlowSelector]:
+def _stale_flows(owned: OwnedState, now: Tables, before: Tables, node: NodeState,
+                 nftables_floating_ips: Sequence[str]) -> list[FlowSelector]:
     old, new = owned.chains(now), owned.chains(before)
     floating_ips = [chains.get("nat", {}).get(felix_names.FIP_DNAT, ()) for chains in (old, new)]
     return [*stale_flows(old, new, owned.family, node.addresses(), {}),
-            *stale_flows_between(floating_ips[0], floating_ips[1], owned.family)]
+            *stale_flows_between(floating_ips[0], [*floating_ips[1], *nftables_floating_ips], owned.family)]
 
 
 def describe_steps(steps: Sequence[Step]) -> list[str]:
     """Return the tables that the steps change, such as ``ipv4 nat``, and ``ipv4 sets``."""
-    return [name for step in steps for name in step.names()]
+    return list(dict.fromkeys(name for step in steps for name in step.names()))
 
 
 def diff_steps(steps: Sequence[Step], limit: int) -> list[dict[str, str]]:
@@ -180,19 +226,25 @@ def diff_steps(steps: Sequence[Step], limit: int) -> list[dict[str, str]]:
 def carry_out(steps: Sequence[Step], log: Callable[[str], None]) -> list[str]:
     """Write the steps. Return what was restored, as ``describe_steps`` does.
 
-    A step that fails does not stop the others. Raises ``NetfilterError`` afterwards, with what still differs.
+    A step that fails stops only those that would remove the same rules from the other dataplane. Raises
+    ``NetfilterError`` afterwards, with what still differs.
     """
     restored: list[str] = []
     failures: list[str] = []
+    failed: set[str] = set()
     # One step may remove a frontend that another one restores with endpoints.
     selectors = sorted((one for step in steps for one in step.stale_flows), key=lambda one: bool(one.keep))
     stale = merge_selectors(recorded_selectors(), selectors)
     start_cleanup(stale)
     for step in [one for one in steps if one]:
+        if not failed.isdisjoint(step.needs):
+            failures.append(f"{step.label}: the new rules stay until the old ones are restored")
+            continue
         notes: list[str] = []
         try:
             restored += step.carry_out(notes)
         except NetfilterError as error:
+            failed.add(step.label)
             failures.append(f"{step.label}: {error}. Still different: {step.describe_remaining()}")
         for note in notes:
             log(f"{step.label}: {note}")
@@ -204,7 +256,7 @@ def carry_out(steps: Sequence[Step], log: Callable[[str], None]) -> list[str]:
             log(f"deleted {deleted} stale flows")
     except FlowError as error:
         log(f"warning: {error}")
-    return restored
+    return list(dict.fromkeys(restored))
 
 
 def _describe_remaining(change: PlannedChange) -> str:

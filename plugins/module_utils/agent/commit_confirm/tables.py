@@ -39,6 +39,8 @@ class TableStep(NamedTuple):
     plan: TablePlan
     #: Flows that will be stale.
     stale_flows: list[FlowSelector]
+    #: The labels of the steps that restore what replaces the rules which this one removes.
+    needs: Collection[str] = ()
 
     def __bool__(self) -> bool:
         return bool(self.plan)
