@@ -74,6 +74,8 @@ argument_specs:
       calico_nat_masq_max_ipset_size:
         description:
           - Maximum number of members of each set (C(maxelem)).
+          - It has no effect with O(calico_nat_masq_dataplane=nftables), where sets
+            have no size.
           - Detected by default, from C(maxIpsetSize).
         type: int
       calico_nat_masq_nat_outgoing_address:
@@ -218,6 +220,8 @@ argument_specs:
       calico_nat_host_ips_max_ipset_size:
         description:
           - Maximum number of members of each set (C(maxelem)).
+          - It has no effect with O(calico_nat_dataplane=nftables), where sets have
+            no size.
           - Detected by default, from C(maxIpsetSize).
         type: int
       calico_nat_host_ips_nodeport_ranges:
@@ -299,6 +303,8 @@ argument_specs:
             at the end, and accepts existing jumps at any position.
           - The jump in the chain C(POSTROUTING) of the table nat is always the
             last rule, as in Felix 3.28.2 and later.
+          - It has no effect with O(calico_nat_masq_dataplane=nftables), where Calico
+            has its own base chains.
           - Detected by default, from C(chainInsertMode).
         type: str
         choices:
@@ -447,20 +453,41 @@ argument_specs:
       calico_nat_host_ips_iptables_mark_mask:
         description:
           - The bits of the packet mark that Felix may use, for O(calico_nat_host_ips_forward_check).
-          - Detected by default, from C(iptablesMarkMask).
+          - Detected by default, from C(iptablesMarkMask), and with O(calico_nat_dataplane=nftables)
+            from C(nftablesMarkMask). Felix 3.32 reads the latter only if C(nftablesMode)
+            is C(Enabled), and so does the module.
         type: str
       calico_nat_dataplane:
         description:
-          - The dataplane that Calico uses in this cluster. With V(bpf), the eBPF
-            dataplane, Felix needs fewer rules.
-          - M(metal.nodenet.calico_masq) then recognises packets by their mark instead
-            of sets of pools. M(metal.nodenet.floating_ip) creates only the rules
-            for pods that connect to their own external address. M(metal.nodenet.service_loop_block)
-            and M(metal.nodenet.calico_host_ips) create nothing.
-          - Detected by default, from C(bpfEnabled).
+          - The dataplane that Calico uses on this node. V(iptables) has the rules
+            in iptables and the sets in ipset.
+          - V(nftables) has both in the nftables tables C(ip calico) and C(ip6 calico),
+            and needs Calico 3.29 or later. The name of a chain then begins with
+            that of its iptables table, as in C(nat-cali-fip-dnat). Policies and
+            all other chains in these tables are never modified. O(calico_nat_backend)
+            has no effect.
+          - V(bpf) is the eBPF dataplane, with its few rules in iptables. eBPF together
+            with nftables is not supported. M(metal.nodenet.calico_masq) then recognises
+            packets by their mark instead of sets of pools. M(metal.nodenet.floating_ip)
+            creates only the rules for pods that connect to their own external address.
+            M(metal.nodenet.service_loop_block) and M(metal.nodenet.calico_host_ips)
+            create nothing.
+          - If the module has rules in the other one of iptables and nftables, it
+            first writes the new rules and then removes the old ones. O(calico_nat_state=absent)
+            removes its rules from both.
+          - Detected by default. V(bpf) follows from C(bpfEnabled). If Felix is
+            running, its setting C(nftablesMode) decides between the others, or
+            else the place of its rules. If it is not running, the node keeps the
+            dataplane of the module's rules, of the last-applied configuration or
+            of other rules of Calico. Only C(nftablesMode) with the value C(Enabled)
+            or C(Disabled) moves it, unless a stopped Felix has left its rules there.
+          - A node without any rules of Calico gets V(nftables) if Calico is known
+            to be 3.32 or later, C(nftablesMode) is C(Auto) or not set, and kube-proxy
+            is in nftables mode.
         type: str
         choices:
           - iptables
+          - nftables
           - bpf
       calico_nat_host_ips_wireguard:
         description:
@@ -504,29 +531,67 @@ argument_specs:
         default: []
       calico_nat_masq_dataplane:
         description:
-          - The dataplane that Calico uses in this cluster. With V(bpf), the eBPF
-            dataplane, Felix needs fewer rules.
-          - M(metal.nodenet.calico_masq) then recognises packets by their mark instead
-            of sets of pools. M(metal.nodenet.floating_ip) creates only the rules
-            for pods that connect to their own external address. M(metal.nodenet.service_loop_block)
-            and M(metal.nodenet.calico_host_ips) create nothing.
-          - Detected by default, from C(bpfEnabled).
+          - The dataplane that Calico uses on this node. V(iptables) has the rules
+            in iptables and the sets in ipset.
+          - V(nftables) has both in the nftables tables C(ip calico) and C(ip6 calico),
+            and needs Calico 3.29 or later. The name of a chain then begins with
+            that of its iptables table, as in C(nat-cali-fip-dnat). Policies and
+            all other chains in these tables are never modified. O(calico_nat_backend)
+            has no effect.
+          - V(bpf) is the eBPF dataplane, with its few rules in iptables. eBPF together
+            with nftables is not supported. M(metal.nodenet.calico_masq) then recognises
+            packets by their mark instead of sets of pools. M(metal.nodenet.floating_ip)
+            creates only the rules for pods that connect to their own external address.
+            M(metal.nodenet.service_loop_block) and M(metal.nodenet.calico_host_ips)
+            create nothing.
+          - If the module has rules in the other one of iptables and nftables, it
+            first writes the new rules and then removes the old ones. O(calico_nat_state=absent)
+            removes its rules from both.
+          - Detected by default. V(bpf) follows from C(bpfEnabled). If Felix is
+            running, its setting C(nftablesMode) decides between the others, or
+            else the place of its rules. If it is not running, the node keeps the
+            dataplane of the module's rules, of the last-applied configuration or
+            of other rules of Calico. Only C(nftablesMode) with the value C(Enabled)
+            or C(Disabled) moves it, unless a stopped Felix has left its rules there.
+          - A node without any rules of Calico gets V(nftables) if Calico is known
+            to be 3.32 or later, C(nftablesMode) is C(Auto) or not set, and kube-proxy
+            is in nftables mode.
         type: str
         choices:
           - iptables
+          - nftables
           - bpf
       calico_nat_floating_ip_dataplane:
         description:
-          - The dataplane that Calico uses in this cluster. With V(bpf), the eBPF
-            dataplane, Felix needs fewer rules.
-          - M(metal.nodenet.calico_masq) then recognises packets by their mark instead
-            of sets of pools. M(metal.nodenet.floating_ip) creates only the rules
-            for pods that connect to their own external address. M(metal.nodenet.service_loop_block)
-            and M(metal.nodenet.calico_host_ips) create nothing.
-          - Detected by default, from C(bpfEnabled).
+          - The dataplane that Calico uses on this node. V(iptables) has the rules
+            in iptables and the sets in ipset.
+          - V(nftables) has both in the nftables tables C(ip calico) and C(ip6 calico),
+            and needs Calico 3.29 or later. The name of a chain then begins with
+            that of its iptables table, as in C(nat-cali-fip-dnat). Policies and
+            all other chains in these tables are never modified. O(calico_nat_backend)
+            has no effect.
+          - V(bpf) is the eBPF dataplane, with its few rules in iptables. eBPF together
+            with nftables is not supported. M(metal.nodenet.calico_masq) then recognises
+            packets by their mark instead of sets of pools. M(metal.nodenet.floating_ip)
+            creates only the rules for pods that connect to their own external address.
+            M(metal.nodenet.service_loop_block) and M(metal.nodenet.calico_host_ips)
+            create nothing.
+          - If the module has rules in the other one of iptables and nftables, it
+            first writes the new rules and then removes the old ones. O(calico_nat_state=absent)
+            removes its rules from both.
+          - Detected by default. V(bpf) follows from C(bpfEnabled). If Felix is
+            running, its setting C(nftablesMode) decides between the others, or
+            else the place of its rules. If it is not running, the node keeps the
+            dataplane of the module's rules, of the last-applied configuration or
+            of other rules of Calico. Only C(nftablesMode) with the value C(Enabled)
+            or C(Disabled) moves it, unless a stopped Felix has left its rules there.
+          - A node without any rules of Calico gets V(nftables) if Calico is known
+            to be 3.32 or later, C(nftablesMode) is C(Auto) or not set, and kube-proxy
+            is in nftables mode.
         type: str
         choices:
           - iptables
+          - nftables
           - bpf
       calico_nat_floating_ip_allow_empty:
         description:
