@@ -49,7 +49,8 @@ options:
       - The dataplane that Calico uses on this node. V(iptables) has the rules in iptables and the sets in ipset.
       - V(nftables) has both in the nftables tables C(ip calico) and C(ip6 calico), and needs Calico 3.29 or later. The
         name of a chain then begins with that of its iptables table, as in C(nat-cali-fip-dnat). Policies and all other
-        chains in these tables are never modified. O(backend) has no effect.
+        chains in these tables are never modified. The node needs C(nft), but neither iptables nor ipset, and O(backend)
+        has no effect.
       - V(bpf) is the eBPF dataplane, with its few rules in iptables. eBPF together with nftables is not supported.
         M(metal.nodenet.calico_masq) then recognises packets by their mark instead of sets of pools.
         M(metal.nodenet.floating_ip) creates only the rules for pods that connect to their own external address.
@@ -59,7 +60,8 @@ options:
       - Detected by default. V(bpf) follows from C(bpfEnabled). If Felix is running, its setting C(nftablesMode)
         decides between the others, or else the place of its rules. If it is not running, the node keeps the dataplane
         of the module's rules, of the last-applied configuration or of other rules of Calico. Only C(nftablesMode) with
-        the value C(Enabled) or C(Disabled) moves it, unless a stopped Felix has left its rules there.
+        the value C(Enabled) or C(Disabled) moves it, unless a stopped Felix has left its rules in the old
+        dataplane.
       - A node without any rules of Calico gets V(nftables) if Calico is known to be 3.32 or later, C(nftablesMode) is
         C(Auto) or not set, and kube-proxy is in nftables mode.
     type: str

@@ -15,6 +15,8 @@ author:
 description:
   - Creates the chain C(cali-nat-outgoing) in the table nat and its sets of IP pools, for IPv4 and IPv6. A packet is
     masqueraded if its source is in a pool with outgoing NAT and its destination is in no pool.
+  - A set of nftables cannot have a network inside another one. With O(dataplane=nftables), the module leaves out such a
+    pool or host, which changes nothing for packets. Felix 3.32.1 would fail here.
   - Disabled pools are treated like enabled ones, as in Felix.
   - O(nat_outgoing_address) applies to IPv4 only. IPv6 packets get the address of the outgoing interface. Felix would
     fail here.
@@ -53,6 +55,7 @@ options:
     description:
       - Masquerade only packets that leave through this interface. A C(+) at the end matches all interfaces whose name
         starts with the text before it. With an empty string, all interfaces.
+      - With O(dataplane=nftables), the rule has C(*) in place of this C(+). Felix 3.32.1 would fail here.
       - Detected by default, from C(iptablesNATOutgoingInterfaceFilter).
     type: str
   exclusions:

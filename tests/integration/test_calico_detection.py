@@ -147,11 +147,10 @@ def test_openstack_has_a_rule_for_its_metadata_server(nft_node: Node, tmp_path: 
         assert detected(result, "metadata_address")[0] == value
 
 
-def test_nothing_is_compared_if_felix_uses_nftables(nft_node: Node, tmp_path: Path) -> None:
+def test_a_table_beside_a_running_felix_shows_that_it_uses_nftables(nft_node: Node, tmp_path: Path) -> None:
     nft_node.exec("nft", "add", "table", "ip", "calico")
     with running("calico-node", nft_node, tmp_path):
         result = nft_node.module(check=True, module=calico_masq, **MASQ)
-        assert (result["changed"], result["diff"]) == (False, [])
-        assert "nftables mode" in result["not_compared"]
-        assert "nftables mode" in nft_node.module(module=calico_masq, **MASQ)["msg"]
+        assert detected(result, "dataplane") == ("nftables", "rules on the node")
+        assert "takeover: true" in nft_node.module(module=calico_masq, **MASQ)["msg"]
     assert nft_node.module(check=True, module=calico_masq, **MASQ)["changed"]

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names import address_names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import in_nftables
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import in_nftables, table_error
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.state import render_state
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.state import render_part
@@ -114,7 +114,9 @@ def replaces_other_dataplane(options: CalicoOptions, node: NodeState) -> bool:
     """
     if options.saves or not (options.nftables or names.TABLE in node.table_names()):
         return False
-    return options.takeover or options.state == "absent" or not _other_programs(options, node)
+    if options.state == "absent":
+        return True
+    return (options.takeover or not _other_programs(options, node)) and not table_error(node)
 
 
 def other_agents(node: NodeState, manages_table: bool = False) -> list[OtherProgram]:

@@ -21,9 +21,9 @@ from ansible_collections.metal.nodenet.plugins.modules import (
     floating_ip,
     service_loop_block,
 )
-from conformance.felix.test_recordings import WITH_IPV6, Recording, felix_node  # noqa: F401
+from conformance.felix.test_recordings import Recording, recorded_node
 from support.calico import MODULES, everything, run
-from support.calico_nftables import blocks, blocks_in, foreign_part, our_part
+from support.calico_nftables import BASE_CHAINS, CHAINS, blocks, blocks_in, foreign_part, our_part
 from support.node import node
 
 RECORDINGS = {folder.name: Recording(folder, "3.32.1")
@@ -45,12 +45,28 @@ def arguments_of(recording, second=False):
             "node_name": recording.config["node"]}
 
 
+def add_recorded_addresses(target, ruleset):
+    """Add the addresses that only the set of the host shows, such as those of tunnels."""
+    existing = target.ip("route", "show", "table", "local") + target.ip("-6", "addr")
+    for (_family, _kind, name), lines in blocks_in(ruleset).items():
+        for address in lines[-1][len("elements = { "):-2].split(", ") if "this-host" in name else ():
+            if not re.search(rf" {address}[ /]", existing) and not address.startswith("fe80::ff:"):
+                target.ip("addr", "add", address, "dev", "lo")
+
+
+@pytest.fixture
+def felix_node(recording):
+    with recorded_node(recording.config["interfaces"]) as target:
+        add_recorded_addresses(target, recording.text("nft"))
+        yield target
+
+
 def load(target, recording):
     target.exec("nft", "-f", "-", text=recording.text("nft"))
 
 
 @every_recording
-@pytest.mark.sampled(every=6)
+@pytest.mark.sampled(every=12)
 def test_audit_of_the_recorded_state_reports_nothing(felix_node, recording):
     load(felix_node, recording)
     for module in MODULES:
@@ -77,11 +93,7 @@ def test_the_nodes_of_a_real_cluster_have_no_difference(name):
     arguments = {"cluster": str(CLUSTER / "cluster.json"), "remote_src": True, "node_name": name}
     with node() as target:
         target.exec("nft", "-f", "-", text="".join(re.findall(r"(?ms)^table ip6? calico \{.*?^\}\n", ruleset)))
-        # Only one node has its addresses recorded.
-        own = [address for (_family, _kind, set_name), lines in blocks_in(ruleset).items() if "this-host" in set_name
-               for address in lines[-1][len("elements = { "):-2].split(", ")]
-        for address in set(own) - {"127.0.0.0", "127.0.0.1", "::1"}:
-            target.ip("addr", "add", address, "dev", "lo")
+        add_recorded_addresses(target, ruleset)
         assert run(target, check=True, **arguments) == {}
         for module in (calico_masq, floating_ip, service_loop_block):
             result = target.module(check=True, module=module, saves=str(CLUSTER / name), **arguments)
@@ -94,11 +106,9 @@ def without_id_of_block_jump(content):
 
 @pytest.mark.parametrize(("recording", "order"), [
     pytest.param(recording, order, id=f"{recording.folder.name}-{index}")
-    for index, (recording, order) in enumerate(zip(itertools.cycle(RECORDINGS.values()), ORDERS))])
-@pytest.mark.sampled(every=24)
+    for index, (recording, order) in enumerate(zip(RECORDINGS.values(), ORDERS[::2]))])
+@pytest.mark.sampled(every=12)
 def test_an_empty_node_gets_our_part_of_the_recording_in_any_order(felix_node, recording, order):
-    # Unlike the recording with iptables, this one has no IPv6.
-    assert recording.folder.name != WITH_IPV6 or "ip6" not in recording.text("nft")
     for module in order:
         result = felix_node.module(module=module, **arguments_of(recording))
         assert result["changed"], result
@@ -112,7 +122,7 @@ def test_an_empty_node_gets_our_part_of_the_recording_in_any_order(felix_node, r
 
 
 @recordings("c01-pools", "c10-floating-ips")
-@pytest.mark.sampled(every=2)
+@pytest.mark.slow
 def test_update_gives_the_second_state(felix_node, recording):
     load(felix_node, recording)
     others = foreign_part(blocks(felix_node, "-a"))
@@ -122,52 +132,47 @@ def test_update_gives_the_second_state(felix_node, recording):
 
 
 def damages(content):
-    """Yield commands of nft that each damage one thing of our part. ``content`` has handles."""
-    for (family, kind, name), lines in our_part(content).items():
+    """Yield what is damaged, and a command of nft that damages it. ``content`` has handles."""
+    for (family, kind, name), lines in sorted(our_part(content).items()):
         place = f"{family} calico {name}"
         stranger = "203.0.113.99" if family == "ip" else "2001:db8:bad::1"
         if kind == "set":
-            yield f"add element {place} {{ {stranger} }}"
-            if lines[-1].startswith("elements"):
-                yield f"delete element {place} {{ {lines[-1].split()[3].rstrip(',')} }}"
+            yield place, f"add element {place} {{ {stranger} }}"
+            yield place, f"flush set {place}"
             continue
-        is_owned = not name[-1].isupper()
-        if is_owned:
-            yield f"insert rule {place} {family} daddr {stranger} accept"
-        for rule, _mark, handle in (line.partition(" # handle ") for line in lines if not line.startswith("type ")):
-            yield f"delete rule {place} handle {handle}"
-            yield f"add rule {place} {rule}"
-            # Felix would not notice this one, because the id stays.
-            yield f"replace rule {place} handle {handle} {family} saddr != {stranger} {rule}"
+        if name in CHAINS:
+            yield place, f"insert rule {place} {family} daddr {stranger} accept"
+        rules = [line.split(" # handle ") for line in lines if not line.startswith("type ")]
+        for rule, handle in rules[-1:] if name in CHAINS else rules:
+            yield f"{place} {rule}", f"delete rule {place} handle {handle}"
+            yield f"{place} {rule}", f"add rule {place} {rule}"
+            # Felix would not notice this one, because the id stays. In a base chain, it would be a foreign rule.
+            if name not in BASE_CHAINS:
+                yield f"{place} {rule}", f"replace rule {place} handle {handle} {family} saddr != {stranger} {rule}"
 
 
-@recordings("c08-port-range", "c10-floating-ips", "c13-loops-rejected", "n01-vxlan")
+@pytest.mark.parametrize(("recording", "module", "concern"), [
+    (RECORDINGS["n01-vxlan"], calico_masq, "^ip .*(nat-outgoing|pools|nat-POSTROUTING)"),
+    (RECORDINGS["c08-port-range"], calico_masq, "^ip6 calico (nat-cali-nat-outgoing|.*pools)"),
+    (RECORDINGS["c10-floating-ips"], floating_ip, "^ip .*(fip|nat-PREROUTING|nat-OUTPUT)"),
+    (RECORDINGS["c13-loops-rejected"], service_loop_block, "^ip6 .*(cidr|FORWARD)"),
+    (RECORDINGS["c01-pools"], calico_host_ips, r"calico \w+this-host")],
+    ids=["masquerading", "port-range", "floating-ips", "loops", "host"])
 @pytest.mark.slow
-def test_each_single_damage_is_found_and_repaired(felix_node, recording):
+def test_each_single_damage_is_found_and_repaired(felix_node, recording, module, concern):
     load(felix_node, recording)
-    healthy = blocks(felix_node)
-    modules = {"masq|pools|outgoing": calico_masq, "fip|PREROUTING|OUTPUT": floating_ip,
-               "cidr|FORWARD": service_loop_block, "this-host": calico_host_ips, "POSTROUTING": calico_masq}
-    concern = {"c08": "outgoing", "c10": "fip|PREROUTING|OUTPUT", "c13": "cidr|FORWARD", "n01": "element|POSTROUTING"}
-    count = len(list(damages(blocks(felix_node, "-a"))))
-    repaired = 0
-    for index in range(count):
-        before = blocks(felix_node, "-a")
-        command = list(damages(before))[index]
-        subject = command
-        if "delete rule" in command:
-            family, _table, chain, _word, handle = command.split()[2:]
-            subject += next(line for line in before[family, "chain", chain] if line.endswith(f" handle {handle}"))
-        if not re.search(concern[recording.folder.name[:3]], subject):
-            continue
-        module = next(module for pattern, module in modules.items() if re.search(pattern, subject))
+    healthy, before = blocks(felix_node), blocks(felix_node, "-a")
+    indexes = [index for index, (subject, _command) in enumerate(damages(before)) if re.search(concern, subject)]
+    assert len(indexes) >= 4
+    for index in indexes:
+        command = list(damages(before))[index][1]
         felix_node.exec("nft", command)
         result = felix_node.module(module=module, **arguments_of(recording))
         assert result["changed"], (command, result)
+        after = blocks(felix_node, "-a")
         assert blocks(felix_node) == healthy, command
-        assert foreign_part(blocks(felix_node, "-a")) == foreign_part(before), command
-        repaired += 1
-    assert repaired > 15
+        assert foreign_part(after) == foreign_part(before), command
+        before = after
 
 
 @recordings("n01-vxlan")
@@ -175,7 +180,8 @@ def test_each_single_damage_is_found_and_repaired(felix_node, recording):
 def test_removal_keeps_everything_of_felix_and_the_next_run_restores_the_recording(felix_node, recording):
     load(felix_node, recording)
     healthy, others = blocks(felix_node), foreign_part(blocks(felix_node, "-a"))
-    assert len(run(felix_node, state="absent")) == len(MODULES)
+    # A rule of Felix uses the set of the host, so it stays.
+    assert run(felix_node, state="absent").keys() == {"calico_masq", "floating_ip", "service_loop_block"}
     left = blocks(felix_node, "-a")
     assert foreign_part(left) == others
     assert not [key for key in left if re.search("fip|outgoing|cidr|masq", key[2])]

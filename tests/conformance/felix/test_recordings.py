@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -109,10 +110,17 @@ def _number(version: str) -> list[int]:
 @pytest.fixture
 def felix_node(recording: Recording) -> Iterator[Node]:
     """Return a node with the interfaces of the recorded node."""
+    with recorded_node(recording.config["interfaces"]) as one:
+        yield one
+
+
+@contextmanager
+def recorded_node(interfaces: dict[str, list[str]]) -> Iterator[Node]:
+    """Create a node with these interfaces and their addresses."""
     with node("nft") as one:
         # Link-local addresses depend on the MAC addresses. Without this, they appear a second later.
         one.exec("sysctl", "-qw", "net.ipv6.conf.default.accept_dad=0")
-        for name, addresses in recording.config["interfaces"].items():
+        for name, addresses in interfaces.items():
             mac = f"02:00:00:{sum(name.encode()) % 256:02x}:00:0"
             one.ip("link", "add", name, "address", mac + "0", "type", "veth",
                    "peer", "name", name + "p", "address", mac + "1")

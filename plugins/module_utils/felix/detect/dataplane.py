@@ -10,7 +10,7 @@ setting is Enabled or Disabled. Auto decides only for a node about which nothing
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
@@ -83,20 +83,30 @@ def _by_priority(options: CalicoOptions, context: RunContext, clues: Clues) -> I
             setting and setting.value == NFTABLES for setting in (fixed, last, default)):
         return
     present = {IPTABLES: in_iptables(context, clues.absent), NFTABLES: in_nftables(node, clues.absent)}
-    of_felix, of_module, of_calico = (_only(present, field) for field in Presence._fields)
+    of_felix = _only(name for name, presence in present.items() if presence.of_felix) or _fitting_pods(present, node)
     if is_running:
-        # Up to 3.31, Felix leaves its old rules behind. The setting that has moved it may not be in the input.
-        is_in_both = all(presence.of_felix for presence in present.values())
-        yield of_felix or (Setting(NFTABLES, _RULES) if is_in_both and not clues.knows_version else default)
+        # The setting that has moved Felix may not be in the input.
+        yield of_felix or (default if clues.knows_version else None)
+        yield Setting(NFTABLES, _RULES) if names.TABLE in node.table_names() else None
     if fixed and (of_felix is None or of_felix.value == fixed.value):
         yield fixed
-    yield from (of_module, last, of_felix, of_calico, default)
+    yield _only(name for name, presence in present.items() if presence.of_module)
+    yield from (last, of_felix, _only(name for name, presence in present.items() if presence.of_calico), default)
 
 
-def _only(present: dict[str, Presence], field: str) -> Setting | None:
+def _only(dataplanes: Iterable[str]) -> Setting | None:
     """Return the dataplane that has some kind of rules, unless both or none have them."""
-    dataplanes = [name for name, presence in present.items() if getattr(presence, field)]
-    return Setting(dataplanes[0], _RULES) if len(dataplanes) == 1 else None
+    candidates = list(dataplanes)
+    return Setting(candidates[0], _RULES) if len(candidates) == 1 else None
+
+
+def _fitting_pods(present: Mapping[str, Presence], node: NodeState) -> Setting | None:
+    """Return the dataplane whose chains fit the present pods better. Up to 3.31, Felix leaves its old rules behind."""
+    interfaces = {*node.interfaces(), *node.link_addresses()} if any(
+        presence.interfaces for presence in present.values()) else set()
+    fit = {name: len(presence.interfaces & interfaces) - len(presence.interfaces - interfaces)
+           for name, presence in present.items()}
+    return _only(name for name in fit if interfaces and fit[name] == max(fit.values()))
 
 
 def _automatic(options: CalicoOptions, node: NodeState, clues: Clues) -> Setting:

@@ -13,7 +13,11 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects, node_name_of
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
+    cluster_objects,
+    node_name_of,
+    objects_by_kind,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.dataplane import (
@@ -21,13 +25,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.datapla
     dataplane_with_rules,
     detect_dataplane,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import in_nftables
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import in_nftables, table_error
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import (
     LOCAL_SOURCES,
     Configuration,
     Setting,
     of_cluster,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
     BPF,
     METADATA_ADDRESS,
@@ -82,24 +87,13 @@ def detect(absent_rules: Callable[[str], ManagerRules], options: _Options, conte
     node_name = node_name_of(options.node_name or Configuration(local, warnings).read("felixhostname").value
                              or node.hostname())
     configuration = Configuration([*local, *of_cluster(objects or (), node_name, warnings)], warnings)
-    found: dict[str, Setting] = {}
-    if "calico_version" in options.unset:
-        found["calico_version"] = _version(configuration, warnings)
-        options = options.with_detected({"calico_version": found["calico_version"].value})
-    if "dataplane" in options.unset:
-        knows_version = "calico_version" not in found or found["calico_version"].source != "default"
-        clues = Clues(configuration.read("nftablesmode"), knows_version, earlier, absent)
-        bpf, dataplane = configuration.read("bpfenabled"), detect_dataplane(options, context, clues)
-        if bpf.value == BPF and dataplane.value == NFTABLES and in_nftables(node).of_felix and not options.takeover:
-            return Detection(options, {}, not_compared=_BPF_WITH_NFTABLES)
-        found["dataplane"] = bpf if bpf.value == BPF or not _is_news(dataplane, node) else dataplane
-        options = options.with_detected({"dataplane": found["dataplane"].value})
-    if options.saves and not options.nftables and absent[0].owned_sets:
-        try:
-            node.all_sets()
-        except BackendError as error:
-            return Detection(options, not_compared=str(error))
+    found = _version_and_dataplane(options, context, configuration, earlier, absent, warnings)
+    options = options.with_detected({name: setting.value for name, setting in found.items()})
+    if reason := _reason_not_to_compare(options, node, "dataplane" in found, bool(absent[0].owned_sets)):
+        return Detection(options, not_compared=reason)
     found.update(_settings(options, configuration, node, warnings))
+    if options.nftables and not felix and "families" in found and found["families"].source == "default":
+        found["families"] = _families_of_table(node, objects or ()) or found["families"]
     is_enabled = isinstance(options, FloatingIPOptions) and (
         found["enabled"].value if "enabled" in found else options.enabled)
     if "enabled" in found and not is_enabled and on_node and (options.takeover or not felix):
@@ -120,9 +114,48 @@ def _table(options: CalicoOptions) -> str:
     return names.TABLE if options.nftables else ""
 
 
-def _is_news(dataplane: Setting, node: NodeState) -> bool:
-    """Return whether the choice between iptables and nftables needs a reason."""
-    return dataplane.value == NFTABLES or names.TABLE in node.table_names()
+def _version_and_dataplane(options: CalicoOptions, context: RunContext, configuration: Configuration,
+                           earlier: EarlierRuns, absent: Sequence[ManagerRules],
+                           warnings: list[str]) -> dict[str, Setting]:
+    """Return the settings of the two options on which the others depend, as far as they have no value."""
+    settings: dict[str, Setting] = {}
+    knows_version = True
+    if "calico_version" in options.unset:
+        version = settings["calico_version"] = _version(configuration, warnings)
+        options, knows_version = options.with_detected({"calico_version": version.value}), version.source != "default"
+    if "dataplane" in options.unset:
+        settings["dataplane"] = configuration.read("bpfenabled")
+        if settings["dataplane"].value != BPF:
+            clues = Clues(configuration.read("nftablesmode"), knows_version, earlier, absent)
+            dataplane = detect_dataplane(options, context, clues)
+            if dataplane.value == NFTABLES or names.TABLE in context.node.table_names():
+                settings["dataplane"] = dataplane
+    return settings
+
+
+def _reason_not_to_compare(options: CalicoOptions, node: NodeState, is_detected: bool, has_sets: bool) -> str:
+    """Return why the module cannot work in its dataplane; empty if it can. ``is_detected``: no task has set it."""
+    if options.nftables:
+        return table_error(node) if is_detected else ""
+    if options.bpf and is_detected and not options.takeover and in_nftables(node).of_felix:
+        return _BPF_WITH_NFTABLES
+    if options.saves and has_sets:
+        try:
+            node.all_sets()
+        except BackendError as error:
+            return str(error)
+    return ""
+
+
+def _families_of_table(node: NodeState, objects: Sequence[Any]) -> Setting | None:
+    """Return IPv4 if Felix has written no table for IPv6, and the cluster has pools only in IPv4.
+
+    Calico's manifest turns IPv6 off in Felix's environment, which is unknown without the process.
+    """
+    if f"ip6 {names.TABLE}" in node.all_tables() or not in_nftables(node).of_felix:
+        return None
+    families = {pool.network.family for pool in read_pools(objects_by_kind(objects, ("IPPool",))["IPPool"])[0]}
+    return Setting([IPV4], "no chain and no pool in IPv6") if families == {IPV4} else None
 
 
 def _keep_floating_ips(disabled: Setting, options: CalicoOptions, context: RunContext, earlier: EarlierRuns,

@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -19,6 +19,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context im
 
 #: Felix always has these chains in the table filter, and no module creates them.
 _ONLY_FELIX = ("cali-INPUT", "cali-OUTPUT")
+#: The name of a pod's interface follows this.
+_TO_WORKLOAD = "cali-tw-"
 
 
 class Presence(NamedTuple):
@@ -28,6 +30,17 @@ class Presence(NamedTuple):
     #: Chains or sets of the module that runs, whoever wrote them.
     of_module: bool = False
     of_calico: bool = False
+    #: The interfaces of the pods for which Felix has chains.
+    interfaces: frozenset[str] = frozenset()
+
+
+def table_error(node: NodeState) -> str:
+    """Return why the tables ``calico`` cannot be read; empty if they can. Felix brings its own ``nft``."""
+    try:
+        nftables_tables(node)
+    except NetfilterError as error:
+        return str(error)
+    return ""
 
 
 def nftables_tables(node: NodeState, families: Iterable[str] = FAMILIES) -> list[NftTable]:
@@ -49,11 +62,14 @@ def iptables_chains(context: RunContext, table: str) -> list[Mapping[str, Sequen
 
 def in_nftables(node: NodeState, absent: Sequence[ManagerRules] = ()) -> Presence:
     """Return what nftables has. ``absent``: the absent state of the module in each family."""
+    if table_error(node):
+        return Presence(of_felix=True, of_calico=True)
     existing = {name for table in nftables_tables(node) for name in (*table.chains, *table.sets)}
     owned = {name for rules in absent
              for name in (*rules.owned_sets, *(names.nft_chain(rules.table, chain) for chain in rules.owned_chains))}
     return Presence(any(names.nft_chain("filter", chain) in existing for chain in _ONLY_FELIX),
-                    not existing.isdisjoint(owned), bool(existing))
+                    not existing.isdisjoint(owned), bool(existing),
+                    _after(names.nft_chain("filter", _TO_WORKLOAD), existing))
 
 
 def in_iptables(context: RunContext, absent: Sequence[ManagerRules]) -> Presence:
@@ -65,4 +81,9 @@ def in_iptables(context: RunContext, absent: Sequence[ManagerRules]) -> Presence
     with suppress(BackendError):
         owned_sets = sorted(name for rules in absent for name in rules.owned_sets)
         of_module = of_module or bool(owned_sets and context.node.sets(owned_sets, needed=False))
-    return Presence(not filter_chains.isdisjoint(_ONLY_FELIX), of_module, of_module or bool(existing))
+    return Presence(not filter_chains.isdisjoint(_ONLY_FELIX), of_module, of_module or bool(existing),
+                    _after(_TO_WORKLOAD, filter_chains))
+
+
+def _after(prefix: str, chains: Iterable[str]) -> frozenset[str]:
+    return frozenset(chain[len(prefix):] for chain in chains if chain.startswith(prefix))

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import re
+import socket
 from collections.abc import Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
@@ -102,7 +103,8 @@ class NftablesSyntax(Syntax):
     def _listed_match(self, match: Match) -> str:
         """Return an empty text for a match of all packets."""
         if isinstance(match, Address):
-            return f"{self._address(match.side)} {match.cidr.removesuffix(f'/{BITS[self.family]}')}"
+            network = match.cidr.removesuffix(f"/{BITS[self.family]}")
+            return f"{self._address(match.side)} {listed_address(network)}"
         if isinstance(match, Interface):
             return f'{match.direction[0]}ifname "{_interface(match)}"' if match.name else ""
         if isinstance(match, Protocol) and match.ports:
@@ -124,7 +126,7 @@ class NftablesSyntax(Syntax):
         if isinstance(action, Verdict):
             return action.name
         if isinstance(action, Dnat):
-            return f"dnat to {action.target}"
+            return f"dnat to {listed_address(action.target) if listed else action.target}"
         if isinstance(action, SetMark):
             value, kept = action.mark.value, action.mark.mask ^ _MARK_BITS
             return (f"meta mark set meta mark & {kept | value:#010x} | {value:#010x}" if listed
@@ -133,11 +135,20 @@ class NftablesSyntax(Syntax):
 
     def _snat(self, action: Snat, listed: bool) -> str:
         if action.ports is None:
-            return f"snat to {action.address}" if action.address else "masquerade"
+            address = listed_address(action.address) if listed else action.address
+            return f"snat to {address}" if address else "masquerade"
         ports = _port_list([action.ports]) if listed else f"{action.ports[0]}-{action.ports[1]}"
         if action.address:
             return f"snat to {action.address}:{ports}"
         return f"masquerade to {':' if listed or self.options.version.masquerade_colon else ''}{ports}"
+
+
+def listed_address(text: str) -> str:
+    """Return a canonical address or network as nft lists it, which differs only for ``::1.2.3.4`` and the like."""
+    if not text.startswith("::"):
+        return text
+    address, slash, length = text.partition("/")
+    return socket.inet_ntop(socket.AF_INET6, socket.inet_pton(socket.AF_INET6, address)) + slash + length
 
 
 def _split(listed: str) -> tuple[str, str, str]:

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import AddressSet, ManagerRules
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import as_member, overlap
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.rules import NftablesSyntax
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.rules import NftablesSyntax, listed_address
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import SET, NftChain, NftSet
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
@@ -46,7 +46,7 @@ def _base_chain(table: str, shared: str) -> str:
 def _set(addresses: AddressSet, family: str) -> NftSet:
     networks = (parse_network(member if "/" in member else f"{member}/{BITS[family]}") for member in addresses.members)
     declaration = (f"type {family}_addr", "flags interval") if addresses.has_networks else (f"type {family}_addr",)
-    return NftSet(SET, declaration, dict.fromkeys(map(as_member, _outermost(networks)), ""))
+    return NftSet(SET, declaration, {listed_address(as_member(network)): "" for network in _outermost(networks)})
 
 
 def _outermost(networks: Iterable[Network]) -> Iterator[Network]:
