@@ -69,6 +69,8 @@ argument_specs:
           - Masquerade only packets that leave through this interface. A C(+) at
             the end matches all interfaces whose name starts with the text before
             it. With an empty string, all interfaces.
+          - With O(calico_nat_masq_dataplane=nftables), the rule has C(*) in place
+            of this C(+). Felix 3.32.1 would fail here.
           - Detected by default, from C(iptablesNATOutgoingInterfaceFilter).
         type: str
       calico_nat_masq_max_ipset_size:
@@ -464,8 +466,9 @@ argument_specs:
           - V(nftables) has both in the nftables tables C(ip calico) and C(ip6 calico),
             and needs Calico 3.29 or later. The name of a chain then begins with
             that of its iptables table, as in C(nat-cali-fip-dnat). Policies and
-            all other chains in these tables are never modified. O(calico_nat_backend)
-            has no effect.
+            all other chains in these tables are never modified. The node needs
+            C(nft), but neither iptables nor ipset, and O(calico_nat_backend) has
+            no effect.
           - V(bpf) is the eBPF dataplane, with its few rules in iptables. eBPF together
             with nftables is not supported. M(metal.nodenet.calico_masq) then recognises
             packets by their mark instead of sets of pools. M(metal.nodenet.floating_ip)
@@ -480,7 +483,8 @@ argument_specs:
             else the place of its rules. If it is not running, the node keeps the
             dataplane of the module's rules, of the last-applied configuration or
             of other rules of Calico. Only C(nftablesMode) with the value C(Enabled)
-            or C(Disabled) moves it, unless a stopped Felix has left its rules there.
+            or C(Disabled) moves it, unless a stopped Felix has left its rules in
+            the old dataplane.
           - A node without any rules of Calico gets V(nftables) if Calico is known
             to be 3.32 or later, C(nftablesMode) is C(Auto) or not set, and kube-proxy
             is in nftables mode.
@@ -536,8 +540,9 @@ argument_specs:
           - V(nftables) has both in the nftables tables C(ip calico) and C(ip6 calico),
             and needs Calico 3.29 or later. The name of a chain then begins with
             that of its iptables table, as in C(nat-cali-fip-dnat). Policies and
-            all other chains in these tables are never modified. O(calico_nat_backend)
-            has no effect.
+            all other chains in these tables are never modified. The node needs
+            C(nft), but neither iptables nor ipset, and O(calico_nat_backend) has
+            no effect.
           - V(bpf) is the eBPF dataplane, with its few rules in iptables. eBPF together
             with nftables is not supported. M(metal.nodenet.calico_masq) then recognises
             packets by their mark instead of sets of pools. M(metal.nodenet.floating_ip)
@@ -552,7 +557,8 @@ argument_specs:
             else the place of its rules. If it is not running, the node keeps the
             dataplane of the module's rules, of the last-applied configuration or
             of other rules of Calico. Only C(nftablesMode) with the value C(Enabled)
-            or C(Disabled) moves it, unless a stopped Felix has left its rules there.
+            or C(Disabled) moves it, unless a stopped Felix has left its rules in
+            the old dataplane.
           - A node without any rules of Calico gets V(nftables) if Calico is known
             to be 3.32 or later, C(nftablesMode) is C(Auto) or not set, and kube-proxy
             is in nftables mode.
@@ -568,8 +574,9 @@ argument_specs:
           - V(nftables) has both in the nftables tables C(ip calico) and C(ip6 calico),
             and needs Calico 3.29 or later. The name of a chain then begins with
             that of its iptables table, as in C(nat-cali-fip-dnat). Policies and
-            all other chains in these tables are never modified. O(calico_nat_backend)
-            has no effect.
+            all other chains in these tables are never modified. The node needs
+            C(nft), but neither iptables nor ipset, and O(calico_nat_backend) has
+            no effect.
           - V(bpf) is the eBPF dataplane, with its few rules in iptables. eBPF together
             with nftables is not supported. M(metal.nodenet.calico_masq) then recognises
             packets by their mark instead of sets of pools. M(metal.nodenet.floating_ip)
@@ -584,7 +591,8 @@ argument_specs:
             else the place of its rules. If it is not running, the node keeps the
             dataplane of the module's rules, of the last-applied configuration or
             of other rules of Calico. Only C(nftablesMode) with the value C(Enabled)
-            or C(Disabled) moves it, unless a stopped Felix has left its rules there.
+            or C(Disabled) moves it, unless a stopped Felix has left its rules in
+            the old dataplane.
           - A node without any rules of Calico gets V(nftables) if Calico is known
             to be 3.32 or later, C(nftablesMode) is C(Auto) or not set, and kube-proxy
             is in nftables mode.
