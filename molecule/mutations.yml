@@ -110,8 +110,8 @@
 - what: Traffic between pools is masqueraded
   scenario: calico_masq
   file: plugins/module_utils/felix/masquerade/chains.py
-  old: 'return (source, *(matches.not_in_set(names.set_name(family, set_id), "dst") for set_id in excluded))'
-  new: "return (source,)"
+  old: "negated=True) for set_id in excluded))"
+  new: "negated=True) for set_id in excluded[:0]))"
 - what: The fixed source address is ignored
   scenario: calico_masq
   file: plugins/module_utils/felix/masquerade/chains.py
@@ -140,13 +140,13 @@
 - what: The chain that blocks service loops has no jump
   scenario: service_loop_block
   file: plugins/module_utils/felix/service_loops/chains.py
-  old: "{shared_chains.FORWARD_BLOCK: to_block}"
+  old: "{shared_chains.FORWARD_BLOCK: rule.jump(chain.name)}"
   new: "{shared_chains.FORWARD_BLOCK: None}"
 - what: Only the first range is blocked
   scenario: service_loop_block
   file: plugins/module_utils/felix/service_loops/chains.py
-  old: "return list(by_network.values())"
-  new: "return list(by_network.values())[:1]"
+  old: "for cidr in blocked]"
+  new: "for cidr in blocked[:1]]"
 - what: The set of the node's own addresses contains those of pod interfaces
   scenario: calico_host_ips
   file: plugins/module_utils/felix/options.py

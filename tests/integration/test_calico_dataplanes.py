@@ -151,3 +151,13 @@ def test_nothing_is_deleted_for_lack_of_input(empty, tmp_path, before, after):
     assert "remove all floating IPs" in empty.module(module=floating_ip, enabled=True, **arguments)["msg"]
     assert "stop blocking" in empty.module(module=service_loop_block, **arguments)["msg"]
     assert "other nodes" in empty.module(module=calico_masq, exclusions="pools_and_hosts", **arguments)["msg"]
+
+
+def test_rule_ids_and_the_spelling_of_one_port_are_no_difference(empty):
+    arguments = {"module": calico_masq, "dataplane": "nftables", "nat_port_range": "80", **MASQ}
+    assert changed(empty, **arguments)
+    ruleset = empty.exec("nft", "list", "ruleset")
+    assert " to :80 " in ruleset
+    empty.exec("nft", "-f", "-", text="flush ruleset\n" + ruleset.replace(" to :80 ", " to :80-80 "))
+    assert not changed(empty, **arguments)
+    assert not changed(empty, rule_hashes=False, **arguments)

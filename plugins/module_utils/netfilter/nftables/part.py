@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 class DesiredPart(NamedTuple):
     """The desired state of one module in one table. The default owns nothing, so it changes nothing."""
 
-    #: Owned chains with all their rules. Comments are compared, too.
+    #: Owned chains with all their rules. Comments are compared too, but not Felix's rule ids.
     chains: Mapping[str, NftChain] = {}
     #: Names of all chains that are ours. An existing one that is not desired is stale.
     owned_chains: frozenset[str] = frozenset()

@@ -18,6 +18,9 @@ _SPELLINGS = (("addr . port to ", "to "), (" with icmp port-unreachable", ""), (
 _BY_INDEX = re.compile(r'iif(?= (?:!= )?")')
 _COUNTED = re.compile(r"\bcounter packets \d+ bytes \d+")
 _ONE_VALUE = re.compile(r"\{ ([\d-]+) \}")
+_ONE_PORT = re.compile(r":(\d+)-\1(?= |$)")
+#: A comment that has more than Felix's rule id, without that id.
+_REMARK = re.compile(r' comment "(?:cali:[\w-]{16}; |(?!cali:[\w-]{16};"))([^"]*)"')
 _UNITS = (("d", 86400), ("h", 3600), ("m", 60), ("s", 1))
 
 
@@ -38,16 +41,20 @@ def without_counts(rules: Sequence[str]) -> list[str]:
 
 
 def same_rule(one: str, other: str, with_comment: bool = False) -> bool:
-    """Return whether two texts are spellings of one rule that matches single ports and protocols."""
+    """Return whether two texts are spellings of one rule that matches single ports and protocols.
+
+    ``with_comment``: the comments must be equal too, apart from Felix's rule ids.
+    """
     if one == other:
         return True
-    if with_comment and _COMMENT.findall(one) != _COMMENT.findall(other):
+    if with_comment and _REMARK.findall(one) != _REMARK.findall(other):
         return False
     return _with_plain_values(normalize(one)) == _with_plain_values(normalize(other))
 
 
 def _with_plain_values(rule: str) -> str:
     """Old versions of nft keep the braces around one value. Without /etc/protocols, all print protocols as numbers."""
+    rule = _ONE_PORT.sub(r":\1", rule)
     return _ONE_VALUE.sub(r"\1", rule).replace("l4proto 6 ", "l4proto tcp ").replace("l4proto 17 ", "l4proto udp ")
 
 
