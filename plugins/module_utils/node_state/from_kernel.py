@@ -20,10 +20,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.con
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import current_generation
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft, chains_and_sets
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import process_in_container
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -56,6 +56,10 @@ class KernelState(NodeState):
         """Return an nftables table; None if it does not exist."""
         left: tuple[int, NftTable | None] | None = self._parts.get(("left", family, name))
         return left[1] if left and left[0] == self.generation() else super().table(family, name)
+
+    def names_in_table(self, family: str, name: str) -> list[str]:
+        """Return the names of the chains and sets in an nftables table, without waiting for its rules."""
+        return self._once(("names", family, name), lambda: chains_and_sets(NFT_FAMILIES[family], name))
 
     def generation(self) -> int | None:
         """Return the generation of nftables from before the first table was read; None if it is unknown."""

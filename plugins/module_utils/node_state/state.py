@@ -158,6 +158,11 @@ class NodeState:
 
         return self._once(("table", NFT_FAMILIES.get(family, family), name), parse)
 
+    def names_in_table(self, family: str, name: str) -> list[str]:
+        """Return the names of the chains and sets in an nftables table."""
+        table = self.table(family, name)
+        return [*table.chains, *table.sets] if table else []
+
     def generation(self) -> int | None:
         """Return the generation of nftables from before the first table was read; None if it is unknown."""
         return None

@@ -98,15 +98,17 @@ class RunContext:
         """
         families = self.families()
 
-        def read() -> None:
+        def read(group: Sequence[str]) -> None:
             with suppress(NetfilterError), self.timer.phase("read"):
-                for family in families:
+                for family in group:
                     self.node.table(family, table) if table else self.node.dumps(family, self.options.backend)
 
         if self.node.is_live:
             # The thread must not add a key while the result is printed.
             self.timer.timings.setdefault("read", 0.0)
-            threading.Thread(target=read).start()
+            # nft is slower than iptables-save, so its families do not wait for each other.
+            for group in [[family] for family in families] if table else [families]:
+                threading.Thread(target=read, args=(group,)).start()
 
     def _tools(self, families: Sequence[str], needed: bool) -> list[IptablesTools]:
         found = []

@@ -64,7 +64,8 @@ def in_nftables(node: NodeState, absent: Sequence[ManagerRules] = ()) -> Presenc
     """Return what nftables has. ``absent``: the absent state of the module in each family."""
     if table_error(node):
         return Presence(of_felix=True, of_calico=True)
-    existing = {name for table in nftables_tables(node) for name in (*table.chains, *table.sets)}
+    existing = {name for family in FAMILIES if f"{NFT_FAMILIES[family]} {names.TABLE}" in node.all_tables()
+                for name in node.names_in_table(family, names.TABLE)}
     owned = {name for rules in absent
              for name in (*rules.owned_sets, *(names.nft_chain(rules.table, chain) for chain in rules.owned_chains))}
     return Presence(any(names.nft_chain("filter", chain) in existing for chain in _ONLY_FELIX),

@@ -28,6 +28,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
 
 # Constants of linux/netfilter/nf_tables.h.
 _GET_RULE = 0xA07
+_GET_CHAIN, _CHAIN_NAME, _SET_NAME = 0xA04, 3, 2
 _RULE_TABLE, _RULE_CHAIN, _RULE_HANDLE = 1, 2, 3
 _FAMILY_NUMBERS = {"ip": socket.AF_INET, "ip6": socket.AF_INET6}
 
@@ -130,6 +131,20 @@ def nft_tables() -> list[str]:
         return []
     return [f"{_FAMILY_NAMES.get(message[0])} {_text(dict(attributes(message, len(_NFGENMSG)))[_NFTA_TABLE_NAME])}"
             for message in messages]
+
+
+def chains_and_sets(family: str, table: str) -> list[str]:
+    """Return the names of the chains and sets of a table, without running ``nft``. Raises ``NetfilterError``."""
+    names = []
+    header = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0)
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            for request, name_field in ((_GET_CHAIN, _CHAIN_NAME), (_NFT_GET_SET, _SET_NAME)):
+                objects = (dict(attributes(message, len(header))) for message in link.dump(request, header))
+                names += [_text(fields[name_field]) for fields in objects if _text(fields[_SET_TABLE]) == table]
+    except OSError as error:
+        raise NetfilterError(f"table {family} {table} cannot be read: {error}") from None
+    return names
 
 
 def _text(name: bytes) -> str:
