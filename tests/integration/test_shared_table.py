@@ -194,9 +194,9 @@ def test_a_chain_that_felix_fills_keeps_its_rules(nft_node):
 
 
 def _write_after_read(shims, script):
-    """Let another program write once, when the run has read the last table."""
+    """Let another program write once, when the run has read the table of IPv4."""
     (shims.folder / "script").write_text(script)
-    shims.add("nft", '$REAL "$@"; code=$?\nif [ "$*" = "list table ip6 calico" ] && mkdir $HERE/done 2>/dev/null; then '
+    shims.add("nft", '$REAL "$@"; code=$?\nif [ "$*" = "list table ip calico" ] && mkdir $HERE/done 2>/dev/null; then '
                      "$REAL -f $HERE/script; fi\nexit $code")
 
 

@@ -84,7 +84,8 @@ def _run(module: ModuleDefinition[ModuleOptions], found: Detection[ModuleOptions
         stored = not options.remember or last_applied.is_stored(state_dir, configuration, options.guard is not None)
         if stored and not is_interrupted():
             cached = cache.read(context)
-    if found.table and not cached:
+    # The plan for a shared table decides how much of it is read.
+    if found.table and not cached and module.absent_part is None:
         context.read_ahead(found.table)
     done = cached or run(context, partial(module.build, found.params, found.objects, context), before_write)
     if cache and not (options.check_mode and done.changed):

@@ -57,6 +57,10 @@ class KernelState(NodeState):
         left: tuple[int, NftTable | None] | None = self._parts.get(("left", family, name))
         return left[1] if left and left[0] == self.generation() else super().table(family, name)
 
+    def has_listed(self, family: str, name: str) -> bool:
+        """Return whether an nftables table has been read, or is being read."""
+        return ("listing", NFT_FAMILIES[family], name) in self._locks
+
     def names_in_table(self, family: str, name: str) -> list[str]:
         """Return the names of the chains and sets in an nftables table, without waiting for its rules."""
         return self._once(("names", family, name), lambda: chains_and_sets(NFT_FAMILIES[family], name))

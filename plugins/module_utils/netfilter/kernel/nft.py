@@ -29,7 +29,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
 # Constants of linux/netfilter/nf_tables.h.
 _GET_RULE = 0xA07
 _GET_CHAIN, _CHAIN_NAME, _SET_NAME = 0xA04, 3, 2
-_RULE_TABLE, _RULE_CHAIN, _RULE_HANDLE = 1, 2, 3
+_RULE_CHAIN, _RULE_HANDLE = 2, 3
 _FAMILY_NUMBERS = {"ip": socket.AF_INET, "ip6": socket.AF_INET6}
 
 _NFT_GET_TABLE = 0xA01
@@ -57,10 +57,14 @@ class Nft:
             raise BackendError("no nft on this node: install the nftables package", missing=True)
         return path
 
-    def list_table(self, family: str, name: str) -> str | None:
-        """Return the text of a table, None if it does not exist. ``family``: as nft calls it, such as ``ip6``."""
+    def list_table(self, family: str, name: str, chain: str = "") -> str | None:
+        """Return the text of a table, None if it does not exist. ``family``: as nft calls it, such as ``ip6``.
+
+        ``chain``: list only this chain of it.
+        """
+        words = ["chain", family, name, chain] if chain else ["table", family, name]
         try:
-            return run_tool([self._path, "list", "table", family, name]).stdout
+            return run_tool([self._path, "list", *words]).stdout
         except ToolError as error:
             if _NO_TABLE in error.stderr:
                 return None
@@ -81,17 +85,40 @@ class Nft:
 def has_rules(family: str, table: str, chain: str) -> bool:
     """Return whether a chain exists and has a rule, without running ``nft``, which reads the whole table for that."""
     try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            return bool(_dump_rules(link, family, table, chain))
-    except OSError:
+        return bool(rule_attributes(family, table, chain))
+    except NetfilterError:
         return False
 
 
-def _dump_rules(link: Netlink, family: str, table: str, chain: str) -> list[bytes]:
-    request = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0)
-    for kind, name in ((_RULE_TABLE, table), (_RULE_CHAIN, chain)):
-        request += attribute(kind, name.encode() + b"\0")
-    return link.dump(_GET_RULE, request)
+def rule_attributes(family: str, table: str, chain: str) -> list[dict[int, bytes]]:
+    """Return what the kernel has of each rule in a chain. Raises ``NetfilterError``."""
+    return _dump(_GET_RULE, family, table, attribute(_RULE_CHAIN, chain.encode() + b"\0"))
+
+
+def chain_attributes(family: str, table: str) -> dict[str, dict[int, bytes]]:
+    """Return what the kernel has of each chain in a table, by name. Raises ``NetfilterError``."""
+    return {_text(fields[_CHAIN_NAME]): fields for fields in _dump(_GET_CHAIN, family, table)}
+
+
+def chains_and_sets(family: str, table: str) -> list[str]:
+    """Return the names of the chains and sets of a table, without running ``nft``. Raises ``NetfilterError``."""
+    return [*chain_attributes(family, table),
+            *(_text(fields[_SET_NAME]) for fields in _dump(_NFT_GET_SET, family, table))]
+
+
+def _dump(kind: int, family: str, table: str, selector: bytes = b"") -> list[dict[int, bytes]]:
+    """Return the attributes of a table's objects of one kind; none if the table does not exist."""
+    header, name = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0), table.encode() + b"\0"
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            messages = link.dump(kind, header + attribute(_NFTA_TABLE_NAME, name) + selector)
+    except OSError as error:
+        if error.errno == errno.ENOENT:
+            return []
+        raise NetfilterError(f"table {family} {table} cannot be read: {error}") from None
+    # For some kinds, the kernel sends the objects of all tables.
+    objects = (dict(attributes(message, len(header))) for message in messages)
+    return [fields for fields in objects if fields.get(_NFTA_TABLE_NAME) == name]
 
 
 class TableHandles(NamedTuple):
@@ -106,20 +133,12 @@ class TableHandles(NamedTuple):
 
 def read_handles(family: str, table: str, chains: Iterable[str]) -> TableHandles | None:
     """Return the handles of a table and of the rules in some chains; None if the table does not exist."""
-    def number(message: bytes, kind: int) -> int:
-        return int.from_bytes(dict(attributes(message, len(_NFGENMSG))).get(kind, b""), "big")
-
-    header = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0)
-    try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            rules = {chain: [number(rule, _RULE_HANDLE) for rule in _dump_rules(link, family, table, chain)]
-                     for chain in chains}
-            answer = link.request(_NFT_GET_TABLE, header + attribute(_NFTA_TABLE_NAME, table.encode() + b"\0"))[0]
-    except OSError as error:
-        if error.errno == errno.ENOENT:
-            return None
-        raise NetfilterError(f"table {family} {table} cannot be read: {error}") from None
-    return TableHandles(number(answer, _NFTA_TABLE_HANDLE), number(answer, _NFTA_TABLE_USE), rules)
+    rules = {chain: [int.from_bytes(rule[_RULE_HANDLE], "big") for rule in rule_attributes(family, table, chain)]
+             for chain in chains}
+    for fields in _dump(_NFT_GET_TABLE, family, table):
+        handle, objects = (int.from_bytes(fields.get(key, b""), "big") for key in (_NFTA_TABLE_HANDLE, _NFTA_TABLE_USE))
+        return TableHandles(handle, objects, rules)
+    return None
 
 
 def nft_tables() -> list[str]:
@@ -131,20 +150,6 @@ def nft_tables() -> list[str]:
         return []
     return [f"{_FAMILY_NAMES.get(message[0])} {_text(dict(attributes(message, len(_NFGENMSG)))[_NFTA_TABLE_NAME])}"
             for message in messages]
-
-
-def chains_and_sets(family: str, table: str) -> list[str]:
-    """Return the names of the chains and sets of a table, without running ``nft``. Raises ``NetfilterError``."""
-    names = []
-    header = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0)
-    try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            for request, name_field in ((_GET_CHAIN, _CHAIN_NAME), (_NFT_GET_SET, _SET_NAME)):
-                objects = (dict(attributes(message, len(header))) for message in link.dump(request, header))
-                names += [_text(fields[name_field]) for fields in objects if _text(fields[_SET_TABLE]) == table]
-    except OSError as error:
-        raise NetfilterError(f"table {family} {table} cannot be read: {error}") from None
-    return names
 
 
 def _text(name: bytes) -> str:

@@ -10,13 +10,15 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_chains import read_chains
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import table_text
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.owned_part import owned_part
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import plan_part
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import PartPlan, plan_part
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.shared_chains import is_jump, is_own
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.apply import SharedTableTool
@@ -77,12 +79,32 @@ class SharedTableDataplane(NamedTuple):
 
     def _plan(self, context: RunContext, parts: Mapping[str, DesiredPart]) -> SharedTablePlan:
         tool = SharedTableTool(self.table, context.node.generation())
+        plans = {family: plan for family, part in parts.items()
+                 if (plan := self._plan_without_changes(context, family, part)) is not None}
+        if not plans and self.table in context.node.table_names():
+            context.read_ahead(self.table)
+        for family, part in parts.items():
+            if family not in plans:
+                with context.timer.phase("read"):
+                    table = self._read(context, family, needed=bool(part.chains or part.sets))
+                with context.timer.phase("plan"):
+                    plans[family] = plan_part(table, part, tool.label(family))
+        return SharedTablePlan({family: plans[family] for family in parts}, tool, self, context)
+
+    def _plan_without_changes(self, context: RunContext, family: str, part: DesiredPart) -> PartPlan | None:
+        """Return the plan if the chains of a module without sets show that nothing changes. It has no others."""
+        node = context.node
+        if not isinstance(node, KernelState) or node.has_listed(family, self.table) or (
+                part.sets or part.owned_sets or part.used_sets):
+            return None
+        if f"{NFT_FAMILIES[family]} {self.table}" not in node.all_tables():
+            return None
         with context.timer.phase("read"):
-            tables = {family: self._read(context, family, needed=bool(part.chains or part.sets))
-                      for family, part in parts.items()}
+            table = read_chains(NFT_FAMILIES[family], self.table,
+                                {*part.chains, *part.owned_chains, *part.used_chains, *part.common_chains})
         with context.timer.phase("plan"):
-            plans = {family: plan_part(tables[family], part, tool.label(family)) for family, part in parts.items()}
-        return SharedTablePlan(plans, tool, self, context)
+            plan = plan_part(table, part, f"{family} {self.table}")
+        return None if plan else plan
 
     def _read(self, context: RunContext, family: str, needed: bool = False) -> NftTable | None:
         """Return the table. Unless it is ``needed``, a node without that table needs no nft."""

@@ -12,8 +12,11 @@ from typing import TYPE_CHECKING, Any
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import current_generation
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
+    EMPTY_TABLE,
+    NFT_FAMILIES,
+    NftTable,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import PartPlan
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_counts
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import (
@@ -48,11 +51,9 @@ class SharedTablePlan:
 
     def __init__(self, parts: Mapping[str, PartPlan], tool: SharedTableTool, dataplane: SharedTableDataplane,
                  context: RunContext) -> None:
-        #: The plan for each family.
+        #: The plan for each family. One without changes may know only the chains of this module.
         self.parts = parts
         self._tool, self._dataplane, self._context = tool, dataplane, context
-        #: The generation of nftables in which the tables are as the plan leaves them; None if that is unknown.
-        self._generation = None if self else context.node.generation()
         context.warnings += [warning for plan in parts.values() for warning in plan.warnings]
 
     def __bool__(self) -> bool:
@@ -101,8 +102,9 @@ class SharedTablePlan:
         proxy = node.table(family, _PROXY_TABLE) if _PROXY_TABLE in node.table_names() else None
         others = {_PROXY_TABLE: proxy.without_clients()} if proxy else {}
         plan = self.parts[family]
+        tables = (plan.before, plan.after) if plan else 2 * (node.table(family, self._tool.name) or EMPTY_TABLE,)
         before, after = (rules.with_tables({**rules.tables, **others, self._tool.name: _without_counts(table)})
-                         for rules, table in ((change.before, plan.before), (change.after, plan.after)))
+                         for rules, table in zip((change.before, change.after), tables))
         return change._replace(before=before, after=after, addresses=change.addresses._replace(
             names=self._dataplane.address_names(before, after)))
 
@@ -123,10 +125,7 @@ class SharedTablePlan:
         return None
 
     def hand_over(self, node: KernelState) -> None:
-        """Tell the state of the next run the whole tables, unless another program has written since they were read."""
-        if self._generation is not None:
-            for family, plan in self.parts.items():
-                node.assume_table(family, self._tool.name, plan.changes.after, self._generation)
+        """Tell nothing: other programs change a shared table all the time, so the next run reads it."""
 
     def apply(self, summarize: Callable[[], Summarized], undos: list[Undo]) -> Summarized:
         """Write all families in one transaction and verify them. Return the result of ``summarize``."""
@@ -143,8 +142,6 @@ class SharedTablePlan:
 
         with timer.phase("apply"):
             written = tool.write(self.parts, before_write)
-        generation = current_generation()
-        self._generation = generation if written is self.parts and tool.is_untouched() else None
         if options.verify:
             with timer.phase("verify"):
                 self._context.warnings += tool.verify({family: plan or written[family]
