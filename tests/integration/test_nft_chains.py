@@ -48,4 +48,5 @@ def test_a_run_without_changes_does_not_list_the_policies(nft_node, shims):
     run(nft_node, floating_ip)
     shims.add("nft", 'echo "$*" >>$HERE/calls; exec $REAL "$@"')
     assert not run(nft_node, floating_ip, environment=shims.environment)["changed"]
-    assert sorted(shims.log("calls")) == [f"list chain ip calico nat-{name}POSTROUTING" for name in ("", "cali-")]
+    assert [call for call in shims.log("calls") if not call.startswith("list chain ")] == []
+    assert not any("fip" in call for call in shims.log("calls"))

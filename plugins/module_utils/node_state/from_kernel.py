@@ -20,7 +20,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.con
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import current_generation
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft, chains_and_sets
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import (
+    Nft,
+    chains_and_sets,
+    tables_of_newer_nft,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import process_in_container
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
@@ -30,6 +34,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state imp
 
 #: A program that usually runs in a container, with iptables tools that print its rules as it writes them.
 _PROXY = "kube-proxy"
+#: The name of a chain that no table has.
+_NO_CHAIN = "nodenet-none"
 
 
 class KernelState(NodeState):
@@ -60,6 +66,16 @@ class KernelState(NodeState):
     def has_listed(self, family: str, name: str) -> bool:
         """Return whether an nftables table has been read, or is being read."""
         return ("listing", NFT_FAMILIES[family], name) in self._locks
+
+    def check_table(self, family: str, name: str) -> None:
+        """Raise ``NetfilterError`` if nft is missing or crashes. Unless that is likely, no rules are read."""
+        def check() -> None:
+            if tables_of_newer_nft():
+                self.table(family, name)
+            else:
+                Nft().list_table(NFT_FAMILIES[family], name, _NO_CHAIN)
+
+        self._once(("check", family, name), check)
 
     def names_in_table(self, family: str, name: str) -> list[str]:
         """Return the names of the chains and sets in an nftables table, without waiting for its rules."""

@@ -158,6 +158,10 @@ class NodeState:
 
         return self._once(("table", NFT_FAMILIES.get(family, family), name), parse)
 
+    def check_table(self, family: str, name: str) -> None:
+        """Raise ``NetfilterError`` if an nftables table cannot be read."""
+        self.table(family, name)
+
     def names_in_table(self, family: str, name: str) -> list[str]:
         """Return the names of the chains and sets in an nftables table."""
         table = self.table(family, name)

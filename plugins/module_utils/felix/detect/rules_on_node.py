@@ -37,7 +37,8 @@ class Presence(NamedTuple):
 def table_error(node: NodeState) -> str:
     """Return why the tables ``calico`` cannot be read; empty if they can. Felix brings its own ``nft``."""
     try:
-        nftables_tables(node)
+        for family in _families_with_table(node)[:1 if node.is_live else None]:
+            node.check_table(family, names.TABLE)
     except NetfilterError as error:
         return str(error)
     return ""
@@ -45,9 +46,12 @@ def table_error(node: NodeState) -> str:
 
 def nftables_tables(node: NodeState, families: Iterable[str] = FAMILIES) -> list[NftTable]:
     """Return the tables ``calico``. A node without them needs no ``nft``."""
-    tables = (node.table(family, names.TABLE) for family in families
-              if f"{NFT_FAMILIES[family]} {names.TABLE}" in node.all_tables())
+    tables = (node.table(family, names.TABLE) for family in _families_with_table(node, families))
     return [table for table in tables if table is not None]
+
+
+def _families_with_table(node: NodeState, families: Iterable[str] = FAMILIES) -> list[str]:
+    return [family for family in families if f"{NFT_FAMILIES[family]} {names.TABLE}" in node.all_tables()]
 
 
 def iptables_chains(context: RunContext, table: str) -> list[Mapping[str, Sequence[str]]]:
@@ -64,8 +68,7 @@ def in_nftables(node: NodeState, absent: Sequence[ManagerRules] = ()) -> Presenc
     """Return what nftables has. ``absent``: the absent state of the module in each family."""
     if table_error(node):
         return Presence(of_felix=True, of_calico=True)
-    existing = {name for family in FAMILIES if f"{NFT_FAMILIES[family]} {names.TABLE}" in node.all_tables()
-                for name in node.names_in_table(family, names.TABLE)}
+    existing = {name for family in _families_with_table(node) for name in node.names_in_table(family, names.TABLE)}
     owned = {name for rules in absent
              for name in (*rules.owned_sets, *(names.nft_chain(rules.table, chain) for chain in rules.owned_chains))}
     return Presence(any(names.nft_chain("filter", chain) in existing for chain in _ONLY_FELIX),
