@@ -158,6 +158,15 @@ class NodeState:
 
         return self._once(("table", NFT_FAMILIES.get(family, family), name), parse)
 
+    def check_table(self, family: str, name: str) -> None:
+        """Raise ``NetfilterError`` if an nftables table cannot be read."""
+        self.table(family, name)
+
+    def names_in_table(self, family: str, name: str) -> list[str]:
+        """Return the names of the chains and sets in an nftables table."""
+        table = self.table(family, name)
+        return [*table.chains, *table.sets] if table else []
+
     def generation(self) -> int | None:
         """Return the generation of nftables from before the first table was read; None if it is unknown."""
         return None

@@ -5,12 +5,18 @@
 
 from __future__ import annotations
 
+import errno
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
+from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, ToolError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
+    BackendError,
+    NetfilterError,
+    ToolError,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
@@ -22,11 +28,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
 
 # Constants of linux/netfilter/nf_tables.h.
 _GET_RULE = 0xA07
-_RULE_TABLE, _RULE_CHAIN = 1, 2
+_GET_CHAIN, _CHAIN_NAME, _SET_NAME = 0xA04, 3, 2
+_RULE_CHAIN, _RULE_HANDLE = 2, 3
 _FAMILY_NUMBERS = {"ip": socket.AF_INET, "ip6": socket.AF_INET6}
 
 _NFT_GET_TABLE = 0xA01
-_NFTA_TABLE_NAME, _NFTA_TABLE_FLAGS = 1, 2
+_NFTA_TABLE_NAME, _NFTA_TABLE_FLAGS, _NFTA_TABLE_USE, _NFTA_TABLE_HANDLE = 1, 2, 3, 4
 _TABLE_DORMANT = 0x1
 _NFT_GET_SET, _SET_TABLE, _SET_USER_DATA = 0xA0A, 1, 13
 #: What nft stores with a set: the entries for keys and values, and the kind of a constant expression.
@@ -50,10 +57,14 @@ class Nft:
             raise BackendError("no nft on this node: install the nftables package", missing=True)
         return path
 
-    def list_table(self, family: str, name: str) -> str | None:
-        """Return the text of a table, None if it does not exist. ``family``: as nft calls it, such as ``ip6``."""
+    def list_table(self, family: str, name: str, chain: str = "") -> str | None:
+        """Return the text of a table, None if it does not exist. ``family``: as nft calls it, such as ``ip6``.
+
+        ``chain``: list only this chain of it.
+        """
+        words = ["chain", family, name, chain] if chain else ["table", family, name]
         try:
-            return run_tool([self._path, "list", "table", family, name]).stdout
+            return run_tool([self._path, "list", *words]).stdout
         except ToolError as error:
             if _NO_TABLE in error.stderr:
                 return None
@@ -73,14 +84,61 @@ class Nft:
 
 def has_rules(family: str, table: str, chain: str) -> bool:
     """Return whether a chain exists and has a rule, without running ``nft``, which reads the whole table for that."""
-    request = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0)
-    for kind, name in ((_RULE_TABLE, table), (_RULE_CHAIN, chain)):
-        request += attribute(kind, name.encode() + b"\0")
+    try:
+        return bool(rule_attributes(family, table, chain))
+    except NetfilterError:
+        return False
+
+
+def rule_attributes(family: str, table: str, chain: str) -> list[dict[int, bytes]]:
+    """Return what the kernel has of each rule in a chain. Raises ``NetfilterError``."""
+    return _dump(_GET_RULE, family, table, attribute(_RULE_CHAIN, chain.encode() + b"\0"))
+
+
+def chain_attributes(family: str, table: str) -> dict[str, dict[int, bytes]]:
+    """Return what the kernel has of each chain in a table, by name. Raises ``NetfilterError``."""
+    return {_text(fields[_CHAIN_NAME]): fields for fields in _dump(_GET_CHAIN, family, table)}
+
+
+def chains_and_sets(family: str, table: str) -> list[str]:
+    """Return the names of the chains and sets of a table, without running ``nft``. Raises ``NetfilterError``."""
+    return [*chain_attributes(family, table),
+            *(_text(fields[_SET_NAME]) for fields in _dump(_NFT_GET_SET, family, table))]
+
+
+def _dump(kind: int, family: str, table: str, selector: bytes = b"") -> list[dict[int, bytes]]:
+    """Return the attributes of a table's objects of one kind; none if the table does not exist."""
+    header, name = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0), table.encode() + b"\0"
     try:
         with Netlink(NETLINK_NETFILTER) as link:
-            return bool(link.dump(_GET_RULE, request))
-    except OSError:
-        return False
+            messages = link.dump(kind, header + attribute(_NFTA_TABLE_NAME, name) + selector)
+    except OSError as error:
+        if error.errno == errno.ENOENT:
+            return []
+        raise NetfilterError(f"table {family} {table} cannot be read: {error}") from None
+    # For some kinds, the kernel sends the objects of all tables.
+    objects = (dict(attributes(message, len(header))) for message in messages)
+    return [fields for fields in objects if fields.get(_NFTA_TABLE_NAME) == name]
+
+
+class TableHandles(NamedTuple):
+    """The numbers by which the kernel knows a table and its rules. A new table uses those of rules again."""
+
+    table: int
+    #: The number of chains, sets and other objects in the table.
+    objects: int
+    #: By chain, from top to bottom. A chain that does not exist has none.
+    rules: Mapping[str, Sequence[int]]
+
+
+def read_handles(family: str, table: str, chains: Iterable[str]) -> TableHandles | None:
+    """Return the handles of a table and of the rules in some chains; None if the table does not exist."""
+    rules = {chain: [int.from_bytes(rule[_RULE_HANDLE], "big") for rule in rule_attributes(family, table, chain)]
+             for chain in chains}
+    for fields in _dump(_NFT_GET_TABLE, family, table):
+        handle, objects = (int.from_bytes(fields.get(key, b""), "big") for key in (_NFTA_TABLE_HANDLE, _NFTA_TABLE_USE))
+        return TableHandles(handle, objects, rules)
+    return None
 
 
 def nft_tables() -> list[str]:
