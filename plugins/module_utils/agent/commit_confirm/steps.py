@@ -51,11 +51,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_clean
     start_cleanup,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import (
-    FamilyState,
-    PlannedChange,
     changed_chains,
     undo_change,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import FamilyState, PlannedChange
 
 
 class RollbackStep(NamedTuple):
