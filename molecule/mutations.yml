@@ -332,3 +332,18 @@
   file: plugins/module_utils/kube_proxy/stale_flows.py
   old: "if keep or old:"
   new: "if False:"
+- what: A shared chain is edited with the handles of a table that has been replaced
+  tests: tests/integration/test_shared_table.py
+  file: plugins/module_utils/reconcile/shared_table/apply.py
+  old: "if _essence(plans, self._handles(parts)) != _essence(plans, handles):"
+  new: "if False:"
+- what: The foreign rules of a shared chain are written again
+  tests: tests/integration/test_shared_table.py
+  file: plugins/module_utils/netfilter/nftables/part_plan.py
+  old: "kept = dict(zip(new, old))"
+  new: "kept = {}"
+- what: A set or chain of a shared table is deleted although a foreign rule uses it
+  tests: tests/integration/test_shared_table.py
+  file: plugins/module_utils/netfilter/nftables/part_target.py
+  old: "self._users(stale, with_owned=True).items()"
+  new: "()"
