@@ -30,8 +30,8 @@ def test_texts_are_those_of_nft(nft_node, values):
     family = values["ip"]
     chains = "".join(f"chain c{number} {{\n{rule.format(**values)}\n}}\n" for number, rule in enumerate(RULES))
     nft(nft_node, f"table {family} t {{\nchain other-1 {{\n}}\n{chains}"
-                  "chain out { type nat hook output priority -101; policy drop; }\n"
-                  "chain post { type nat hook postrouting priority 110; }\n}")
+                  "chain local-out { type nat hook output priority -101; policy drop; }\n"
+                  "chain last-out { type nat hook postrouting priority 110; }\n}")
 
     def texts(table):
         return {name: (list(chain.declaration), without_counts(chain.rules)) for name, chain in table.chains.items()}

@@ -122,7 +122,8 @@ def test_damage_is_found_and_repaired_and_a_failed_repair_is_undone(nft_node, sh
     differences = run(nft_node, calico_masq, check=True)["differences"]
     assert any(name in kind["names"] for kind in differences.values())
     _fail_after_first_write(shims)
-    assert attempt(nft_node, calico_masq, environment=shims.environment)["rolled_back"]
+    failed = attempt(nft_node, calico_masq, environment=shims.environment)
+    assert failed["rolled_back"], failed["msg"]
     assert content(nft_node) == damaged
     assert run(nft_node, calico_masq)["changed"]
     assert content(nft_node) == healthy

@@ -150,10 +150,10 @@ def _nft_elements(name: str, elements: Mapping[str, str]) -> Iterable[str]:
 def _of_nftables(plan: TablePlan) -> Deviation | None:
     if plan.before is None or plan.after is None or plan.changes_flags:
         return None
-    lacking = {_nft_chain(name, after) for name, _before, after in plan.chains if after}
+    lacking = {_nft_chain(change.name, change.after) for change in plan.chains if change.after}
     # kube-proxy empties a chain first, and deletes it later.
-    extra = {_nft_chain(name, before) for name, before, _after in plan.chains
-             if before and (before.rules or before.declaration or not is_of_service(name))}
+    extra = {_nft_chain(change.name, before) for change in plan.chains
+             if (before := change.before) and (before.rules or before.declaration or not is_of_service(change.name))}
     for change in plan.sets:
         for texts, nft_set, elements in ((lacking, change.after, change.added), (extra, change.before, change.removed)):
             if nft_set:
