@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import re
+
 import pytest
 from support.calico import remove_link_local_addresses
 from support.calico_agent import both_dataplanes, foreign_blocks, load_felix, recorded_objects
@@ -50,8 +52,9 @@ def test_a_change_in_the_tables_of_felix_is_planned_refused_and_rolled_back(flee
     load_felix(one)
     before, foreign = blocks(one), foreign_blocks(one)
     fleet.write("cluster.json", {"kind": "List", "items": recorded_objects("cluster2.json")})
-    variables = {"node_kube_nat": False, "node_takeover": True}
-    assert "+\tip daddr 172.16.1.3" in fleet.playbook("apply", "--check", "--diff", **variables).ok().stdout
+    variables = {"node_kube_nat": False, "node_takeover": True, "nodenet_allow_empty": True}
+    checked = fleet.playbook("apply", "--check", "--diff", **variables).ok()
+    assert re.search(r"(?m)^\+.*ip daddr 172.16.1.3 counter dnat to 10.244.1.50", checked.stdout), checked.stdout
     fleet.playbook("apply", **variables, nodenet_refuse=["untranslated"]).failed("172.18.1.4")
     fleet.playbook("plan", **variables).ok()
     assert blocks(one) == before

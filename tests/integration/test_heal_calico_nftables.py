@@ -31,13 +31,17 @@ def agent(nft_agent):
 def test_each_kind_of_flush_is_healed(agent):
     apply(agent)
     before = both_dataplanes(agent.node)
-    for damage in ("flush ruleset", "delete table ip6 calico", "flush table ip calico",
+    for damage in ("flush ruleset", "delete table ip6 calico",
                    "flush chain ip calico nat-POSTROUTING", "flush chain ip calico nat-cali-fip-dnat",
                    "flush set ip calico cali40masq-ipam-pools", "add table ip calico { flags dormant; }"):
         assert agent.ok("heal") == ""
         agent.node.exec("nft", damage)
         assert "missing: " in agent.ok("heal"), damage
         assert both_dataplanes(agent.node) == before, damage
+    agent.node.exec("nft", "flush table ip calico")
+    agent.ok("heal")
+    # The rules of this chain are Felix's, if the chain exists.
+    assert blocks(agent.node) == {**before["nftables"], ("ip", "chain", "filter-cali-set-endpoint-mark"): []}
 
 
 def test_a_module_with_only_a_set_is_healed(agent):
@@ -62,7 +66,7 @@ def test_healing_leaves_the_rules_of_felix(agent):
 @pytest.mark.parametrize(("old", "new"), [("iptables", "nftables"), ("nftables", "iptables")])
 def test_a_node_boots_with_the_dataplane_of_its_last_run(agent, old, new):
     apply(agent, old)
-    predicted = agent.node.module(check=True, module=calico_masq, **MASQ, **agent.options, dataplane=new)
+    predicted = run(agent, calico_masq, None, check=True, **MASQ, dataplane=new)
     assert predicted["option_changes"] == [{"name": "dataplane", "before": old, "after": new}]
     apply(agent, new)
     # Felix's default would follow this mode.
