@@ -313,7 +313,7 @@ def test_with_a_damaged_snapshot_the_rollback_fails_and_the_guard_stays_armed(ag
     run(agent, **NEW)
     path = agent.folder / "guard/snapshot.json"
     whole = path.read_text()
-    for content in (None, whole[:-10], "{}", whole.replace('"version":2', '"version":3')):
+    for content in (None, whole[:-10], "{}", whole.replace('"version":3', '"version":4')):
         path.unlink(missing_ok=True)
         if content is not None:
             path.write_text(content)
