@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items, reduce_items
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT
+from ansible_collections.metal.nodenet.plugins.plugin_utils.files import sha256_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.plan_file import is_planned_input
 from support.calico_clusters import assemble
 
@@ -22,3 +24,19 @@ def test_the_plan_matches_the_same_objects_and_no_others(tmp_path):
         settings[field] = 0xff000000
         snapshot.write_bytes(compress_items(with_markers(reduce_items(items), kinds_read(items))))
         assert is_planned_input(plan, str(snapshot)) == matches
+
+
+def test_the_conditions_of_nodes_do_not_outdate_a_plan(tmp_path):
+    def write(name):
+        (tmp_path / name).write_bytes(compress_items(reduce_items(items)))
+        return str(tmp_path / name)
+
+    items = assemble("healthy", tmp_path)
+    path = write("planned.json.gz")
+    plan = {"snapshot": {"sha256": sha256_of(path), "path": path, "format": CLUSTER_SNAPSHOT.version}}
+    status = next(item for item in items if item["kind"] == "Node")["status"]
+    status["conditions"] = [{"type": "MemoryPressure", "status": "True"}]
+    assert sha256_of(write("pressure.json.gz")) != sha256_of(path)
+    assert is_planned_input(plan, write("pressure.json.gz"))
+    status["addresses"] = [{"type": "InternalIP", "address": "192.0.2.99"}]
+    assert not is_planned_input(plan, write("moved.json.gz"))

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 from collections.abc import Mapping
 from typing import Any
 
@@ -61,9 +62,22 @@ def is_planned_input(plan: Mapping[str, Any], snapshot: str) -> bool:
         return not planned and not snapshot
     version = plan["snapshot"].get("format")
     if version not in (1, 2, 3, 4):
-        return bool(planned == sha256_of(snapshot))
+        return planned == sha256_of(snapshot) or _has_same_rules(str(plan["snapshot"].get("path")), planned, snapshot)
     items = load_items(snapshot) if version >= 3 else without_markers(load_items(snapshot))
     items = as_version_4(items) if version == 4 else as_version_3(items)
     documents = version_1.cluster_snapshots(items) if version == 1 else [
         {CLUSTER_SNAPSHOT.key: version, "apiVersion": "v1", "kind": "List", "items": items}]
     return any(hashlib.sha256(compress_document(document)).hexdigest() == planned for document in documents)
+
+
+def _has_same_rules(planned_path: str, sha256: str, snapshot: str) -> bool:
+    """Return whether the plan's snapshot still exists, and differs from another only in what no rule depends on."""
+    return os.path.isfile(planned_path) and sha256_of(planned_path) == sha256 and (
+        _without_status(planned_path) == _without_status(snapshot))
+
+
+def _without_status(snapshot: str) -> list[Any]:
+    """Return the objects without conditions of Nodes and blocks of pools, which change without anybody's action."""
+    return [{**item, "status": {**item["status"], "conditions": None}}
+            if item["kind"] == "Node" and isinstance(item.get("status"), dict) else item
+            for item in load_items(snapshot) if item["kind"] != "BlockAffinity"]
