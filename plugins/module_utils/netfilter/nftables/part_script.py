@@ -10,8 +10,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import element_text, table_text
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import ChainEdit, PartPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import SetChange
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.script import additions, deletions
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import SetChange, TablePlan
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.script import deletions
 
 
 def part_script(plan: PartPlan, family: str, table: str, handles: Mapping[str, Sequence[int]]) -> str:
@@ -33,22 +33,33 @@ def part_script(plan: PartPlan, family: str, table: str, handles: Mapping[str, S
               else change for change in plan.changes.sets],
         chains=[chain for chain in plan.changes.chains if not chain.is_excerpt])
     lines += deletions(whole, place, lambda _name: False)
-    added = additions(whole)
-    flags = (DORMANT,) if plan.before.is_dormant or plan.after.is_dormant else ()
     if plan.changes.before is None:
-        lines.append(table_text(family, table, NftTable({}, {}, flags)))
-    # nft 0.9.8 crashes if a script has both a set inside the braces of a table and a rule with a position.
-    lines += [f"add {change.after.kind} {place} {change.name} {{ {'; '.join(change.after.declaration)}; }}\n"
-              for change in whole.sets if change.after and (change.before is None or change.is_replaced)]
-    if added.chains:
-        lines.append(table_text(family, table, NftTable({}, added.chains, flags)))
-    for name, content in added.sets.items():
-        if content.elements:
-            elements = ", ".join(element_text(key, rest) for key, rest in content.elements.items())
-            lines.append(f"add element {place} {name} {{ {elements} }}\n")
+        lines.append(table_text(family, table, NftTable({}, {}, (DORMANT,) if plan.after.is_dormant else ())))
+    lines += _additions(whole, place)
     for edit in plan.edits:
         lines += _insertions(edit, place, handles[edit.name])
     return "".join(lines)
+
+
+def _additions(plan: TablePlan, place: str) -> Iterator[str]:
+    """Yield one command for each object. Inside the braces of a table, nft 0.9.8 finds no existing set, or crashes."""
+    for chain in plan.chains:
+        if chain.after and (chain.before is None or chain.is_replaced):
+            yield f"add chain {place} {chain.name}{_braces(chain.after.declaration)}\n"
+    for change in plan.sets:
+        elements = ", ".join(element_text(key, rest) for key, rest in change.added.items())
+        if change.after and (change.before is None or change.is_replaced):
+            lines = [*change.after.declaration, *([f"elements = {{ {elements} }}"] if elements else ())]
+            yield f"add {change.after.kind} {place} {change.name}{_braces(lines)}\n"
+        elif elements:
+            yield f"add element {place} {change.name} {{ {elements} }}\n"
+    for chain in plan.chains:
+        if chain.after:
+            yield from (f"add rule {place} {chain.name} {rule}\n" for rule in chain.after.rules)
+
+
+def _braces(lines: Sequence[str]) -> str:
+    return " {\n" + "\n".join(lines) + "\n}" if lines else ""
 
 
 def _loses_intervals(change: SetChange) -> bool:

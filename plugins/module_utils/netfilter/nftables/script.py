@@ -83,7 +83,7 @@ def script(plan: TablePlan, family: str, table: str, keeps_chain: Callable[[str]
     place = f"{family} {table}"
     if plan.after is None:
         return f"delete table {place}\n" if plan.before is not None else ""
-    return "".join([*deletions(plan, place, keeps_chain), table_text(family, table, additions(plan))])
+    return "".join([*deletions(plan, place, keeps_chain), table_text(family, table, _additions(plan))])
 
 
 def deletions(plan: TablePlan, place: str, keeps_chain: Callable[[str], bool]) -> Iterator[str]:
@@ -103,7 +103,7 @@ def deletions(plan: TablePlan, place: str, keeps_chain: Callable[[str], bool]) -
             yield f"delete chain {place} {chain.name}\n"
 
 
-def additions(plan: TablePlan) -> NftTable:
+def _additions(plan: TablePlan) -> NftTable:
     """Return a table with everything to add. nft adds it to what exists."""
     sets: dict[str, NftSet] = {}
     for one in plan.sets:
