@@ -29,7 +29,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.p
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.dataplane import SharedTableDataplane
 
 
 class Manager(NamedTuple):
@@ -53,6 +52,13 @@ def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState) -> D
     others, name_addresses = partial(_other_programs, options, node), partial(address_names, pools=manager.pools)
     iptables = IptablesDataplane(states.desired_state, states.absent_state, others, states.warnings,
                                  address_names=name_addresses)
+    is_both = replaces_other_dataplane(options, node)
+    if not options.nftables and not is_both:
+        return iptables._replace(stale_flows=manager.stale_flows[0]) if manager.stale_flows else iptables
+    # An audit of a node with iptables does not compile this.
+    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.dataplane import (
+        SharedTableDataplane,
+    )
     nftables = SharedTableDataplane(names.TABLE, states.desired_part, states.absent_part, others, states.warnings,
                                     address_names=name_addresses)
     if manager.stale_flows:
@@ -67,10 +73,9 @@ def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState) -> D
             nftables = nftables._replace(
                 stale_flows=lambda family, before, after: of_table(
                     family, before, NftTable({}, {**after.chains, **states.desired_part(family).chains})))
-    is_both = replaces_other_dataplane(options, node)
     if options.nftables:
         return nftables._replace(replaces=iptables if is_both else None)
-    return iptables._replace(replaces=nftables if is_both else None)
+    return iptables._replace(replaces=nftables)
 
 
 class _States:
