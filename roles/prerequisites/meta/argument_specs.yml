@@ -3,8 +3,8 @@ argument_specs:
   main:
     short_description: Install the packages, kernel module and sysctls that service and pod NAT needs
     description:
-      - Installs iptables and ipset or nft, loads the kernel module C(br_netfilter), and sets the sysctls for forwarding.
-        All changes persist across reboots.
+      - Installs iptables and ipset or nft, loads the kernel module C(br_netfilter), and sets the sysctls for
+        forwarding. All changes persist across reboots.
       - Does not write iptables rules.
     author:
       - The metal.nodenet authors
