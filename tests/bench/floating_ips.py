@@ -96,12 +96,13 @@ def _runs(host: Node, dataplane: str, size: int, folder: Path) -> Iterator[tuple
             else [host.tool(family, "-save") for family in ("ipv4", "ipv6")])
     for name, before, after in (("first load", None, mappings), ("no change", mappings, mappings),
                                 ("one change", mappings, changed)):
-        run = _run_module(host, folder, after)
+        # Later runs detect the dataplane from the rules.
+        run = _run_module(host, folder, after, dataplane=None if before else dataplane)
         assert run["changed"] == (before != after)
         assert not run["inputs" if dataplane == "nftables" else "scripts"], "the module has detected another dataplane"
         commands = list(read)
         if run["changed"]:
-            _run_module(host, folder, before)
+            _run_module(host, folder, before, dataplane)
             inputs = [("nft -f", text) for text in run["scripts"]]
             inputs += [(f"{host.tool(family, '-restore')} --noflush", text) for family, text in run["inputs"]]
             for number, (command, text) in enumerate(inputs):
@@ -110,9 +111,11 @@ def _runs(host: Node, dataplane: str, size: int, folder: Path) -> Iterator[tuple
         yield name, Times(run["seconds"], run["cpu_with_tools"]), _time(host, " && ".join(commands), folder)
 
 
-def _run_module(host: Node, folder: Path, mappings: list[dict[str, str]] | None) -> dict[str, Any]:
+def _run_module(host: Node, folder: Path, mappings: list[dict[str, str]] | None,
+                dataplane: str | None) -> dict[str, Any]:
     """Run the module, for None with ``state: absent``, and return what ``measure_run.py`` prints."""
-    arguments: dict[str, Any] = {"state_dir": str(folder / "state")}
+    arguments: dict[str, Any] = {"state_dir": str(folder / "state"),
+                                 **({"dataplane": dataplane} if dataplane else {})}
     arguments.update({"state": "absent"} if mappings is None else {"mappings": mappings})
     (folder / "arguments.json").write_text(json.dumps(arguments))
     run: dict[str, Any] = json.loads(host.exec(sys.executable, str(_HERE / "measure_run.py"),

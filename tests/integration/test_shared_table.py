@@ -194,20 +194,26 @@ def test_a_chain_that_felix_fills_keeps_its_rules(nft_node):
     assert not run(nft_node, calico_host_ips)["changed"]
 
 
-def _write_after_read(shims, script):
-    """Let another program write once, when the run has read the table of IPv4."""
-    (shims.folder / "script").write_text(script)
-    shims.add("nft", '$REAL "$@"; code=$?\nif [ "$*" = "list table ip calico" ] && mkdir $HERE/done 2>/dev/null; then '
-                     "$REAL -f $HERE/script; fi\nexit $code")
+def _write_after_read(shims, *scripts):
+    """Let another program run the next script each time the run has read the table of IPv4."""
+    for number, script in enumerate(scripts):
+        (shims.folder / f"script{number}").write_text(script)
+    shims.add("nft", '$REAL "$@"; code=$?\n[ "$*" = "list table ip calico" ] || exit $code\n'
+                     "for file in $HERE/script*; do [ -e $file ] && $REAL -f $file && rm $file; break; done\n"
+                     "exit $code")
 
 
-def test_a_new_table_with_the_same_handles_loses_no_rule(nft_node, shims):
+@pytest.mark.parametrize("earlier", [[], ["add table ip other"]], ids=["first read", "second read"])
+def test_a_new_table_with_the_same_handles_loses_no_rule(nft_node, shims, earlier):
     nft(nft_node, FOREIGN)
     run(nft_node, calico_masq)
     ours = int(handle_of(nft_node, "nat-cali-POSTROUTING", TO_OUTGOING))
     foreign = [f"ip daddr 203.0.113.{number} return" for number in range(ours + 5)]
-    _write_after_read(shims, "delete table ip calico\ntable ip calico {\nchain nat-cali-POSTROUTING {\n"
-                      + "\n".join([*foreign, "}", "}"]))
+    # It has everything that the run deletes, so the kernel would accept the transaction.
+    _write_after_read(shims, *earlier, "\n".join([
+        "delete table ip calico", "table ip calico {", "chain nat-cali-nat-outgoing { return; }",
+        *(f"set cali40{name} {{ type ipv4_addr; }}" for name in ("masq-ipam-pools", "network-ip-pools")),
+        "chain nat-cali-POSTROUTING {", *foreign, "}", "}"]))
     assert run(nft_node, calico_masq, state="absent", environment=shims.environment)["changed"]
     assert rules(nft_node, "nat-cali-POSTROUTING") == foreign
 
