@@ -1,8 +1,8 @@
 ---
 minor_changes:
   - explain - the new variable ``destination`` takes a Service, also a headless one, a pod with a port, or
-    ``ADDRESS:PORT[/udp]``. ``service`` is another name for it and takes the same forms. If both are set, they must be
-    equal.
+    ``ADDRESS:PORT[/udp]``. ``service`` is another name for it and takes the same forms. If they differ, the one that is
+    given with ``-e`` counts.
   - explain - each Yes names what was not checked, such as the network between the nodes, the listener, or that a load
     balancer address is announced. ``explain_step`` returns this as ``not_checked``.
   - explain - a path whose result is open on one node is followed to the next, so a certain failure there gives No.

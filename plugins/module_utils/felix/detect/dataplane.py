@@ -105,7 +105,7 @@ def _fitting_pods(present: Mapping[str, Presence], node: NodeState) -> Setting |
     interfaces = {*node.interfaces(), *node.link_addresses()} if any(
         presence.interfaces for presence in present.values()) else set()
     fit = {name: len(presence.interfaces & interfaces) - len(presence.interfaces - interfaces)
-           for name, presence in present.items()}
+           for name, presence in present.items() if presence.of_calico}
     return _only(name for name in fit if interfaces and fit[name] == max(fit.values()))
 
 

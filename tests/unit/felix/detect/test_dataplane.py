@@ -99,6 +99,8 @@ def mode(value):
     ({"nftables": FELIX, "iptables": FELIX}, mode("Disabled"), ("iptables", CONFIGURATION)),
     ({"nftables": [*FELIX, "cali-tw-calinew"], "iptables": [*FELIX, "cali-tw-caliold"]}, {"version": "v3.31.7"},
      ("nftables", RULES)),
+    # The chains of pods that are gone do not speak for a dataplane without any rules.
+    ({"nftables": ["cali-tw-caliold"]}, {}, ("nftables", RULES)),
     # A running Felix.
     ({"felix": "Disabled", "proxy": True, "nftables": FELIX}, mode("Enabled"), ("iptables", "environment of Felix")),
     ({"felix": "Enabled", "iptables": FELIX}, {}, ("nftables", "environment of Felix")),
