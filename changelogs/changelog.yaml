@@ -197,6 +197,20 @@ releases:
         - A rule that ``nft`` has added to a table of iptables, such as ``ip filter``,
           no longer stops the modules, rollbacks, follow, the healer and the restore
           after a reboot. They read the table chain by chain, keep the rule, and warn.
+        - A trace follows routes with next hop objects if ``net.ipv4.nexthop_compat_mode``
+          is 0.
+        - A trace follows the marks of iptables in a saved ``nft list ruleset``, and
+          asks for ``iptables-save``.
+        - A trace is open if it meets a route with ``encap``, ``tos`` or ``from``,
+          a VRF, a tc filter, an XDP program, a link of an unknown kind, or a chain
+          on a link below a VLAN, macvlan or bond. Before, these were ignored.
+        - A trace no longer delivers packets over a link that is down or has no carrier.
+          The new finding is ``link-down``.
+        - A trace translates node ports on all addresses of a local network (``ip
+          route add local``).
+        - An archive with objects and no rules, such as that of must-gather, is ``not
+          compared`` instead of ``failed``. Kinds of other API groups are no longer
+          taken for typing errors.
         - An audit no longer reports a healthy kube-proxy as stale if the controller's
           connections to the API server go silent, or if the server's cache lags.
           It first confirms that it knows all changes of the cluster.
@@ -233,11 +247,27 @@ releases:
           if that of the inner role is null, as the manual says and as audits do.
         - The service that follows the cluster also reads ServiceCIDRs from the API
           version ``v1beta1``, as snapshots do.
+        - With a saved ``ip addr``, rules for the interface of a VPN are no longer
+          blamed for traffic between local pods.
         - '``nodenet_hosts`` in ``group_vars`` or ``host_vars`` was ignored without
           a message, and the playbook ran on all hosts. Now a playbook that changes
           nodes fails before it changes one, and a playbook that only reads warns.'
         - apply - fail on a node that has the desired rules only under the armed guard
           of another run. Before, it was reported as unchanged, and then rolled back.
+        - connection_probe - the DNS query asks for the name of the server's own address.
+          The cluster's DNS passed the earlier query on to other servers, so it could
+          look dead in a cluster without access to them.
+        - explain - a masqueraded UDP connection is no longer uncertain because its
+          random source port could be that of Calico's VXLAN tunnel.
+        - explain - answer Unknown instead of Yes if a gateway is only assumed to
+          lead to the node of a pod, if a pod is on no known node, if a table of a
+          node cannot be evaluated, or if a path leaves a node whose routes were not
+          saved.
+        - explain - the result ``answer`` is no longer ``yes`` if the real connection
+          has failed, and a connection that a sidecar of the source pod accepts no
+          longer counts as a success.
+        - explain, packet_trace - do not advise to accept traffic if it is open whether
+          a rule drops it.
         - floating_ip - input without Pods no longer removes all floating IPs. The
           module refuses, unless the new option ``allow_empty`` is set. A node without
           floating IPs is not refused.
@@ -249,6 +279,8 @@ releases:
         - follow, the healer and the restore after a reboot keep writing to the iptables
           backend of the last apply, and warn, if the other backend has ``KUBE-``
           or ``cali-`` chains. Modules accept such chains if they are empty and unused.
+        - kube_nat_chains - no warning about ``nodeport_addresses`` if nftables mode
+          has the node's address by default.
         - plan - control characters and Markdown in comments and in the names of chains,
           objects and hosts stay text in ``plan.md``. Control characters are also
           escaped in the error messages of modules.
@@ -266,9 +298,25 @@ releases:
           After a window that had stopped halfway, the nodes that it had not reached
           therefore lost the window before it. The table shows the run and its time
           for each node.
+        - service_loop_block - a cluster without a BGPConfiguration no longer gives
+          a warning.
         - service_loop_block, calico_masq, floating_ip - input without BGPConfiguration,
           Nodes, IPPools or FelixConfiguration no longer removes or resets the rules
           that come from them. The modules refuse, unless ``allow_empty`` is set.
+        - verify - Calico's IPv6 chains are no longer missed if the node has none
+          and the cluster has no IPv6 pool.
+        - verify - if both iptables backends have chains of Calico, Felix's process
+          or the chains of the present pods tell which are in use. The advice could
+          be to delete those.
+        - verify - these certain outages were notes or warnings, and now make a node
+          ``broken``. The DNS of the cluster has no usable endpoint (``dns-down``)
+          or is blocked, a firewall blocks an endpoint on a node (``blocked``), or
+          the node has the address of a pod of another node (``address-conflict``).
+        - verify and explain - UDP flows to node ports, external IPs and load balancer
+          IPs that were never translated were not reported.
+        - verify and explain - drops in Calico's chains that no policy asks for are
+          no longer reported as ``network-policy``. The new codes are ``pod-not-programmed``,
+          ``old-calico-chains``, ``set-lacks-pod`` and ``advertised-range``.
         - verify, collect - a module whose kinds of objects were not read is ``not
           compared``. explain no longer takes missing EndpointSlices for a Service
           without endpoints.
@@ -277,19 +325,39 @@ releases:
           These playbooks no longer change the Services that the next plan or apply
           is compared with. ``cluster_snapshot`` has the option ``audit`` for this.
           An audit still fails if its input lets it compare no node.
+        - verify, explain - trace the outer packets of a tunnel with their true addresses
+          and interface. Before, the addresses of the Nodes were assumed, which is
+          wrong for a tunnel in a second network.
         - verify, merge_reports, collect, plan - a run that stops early no longer
           leaves the report of the run before it. The first task removes these files,
           including ``plan.json``.
+      major_changes:
+        - calico_masq, floating_ip, service_loop_block, calico_host_ips - the modules
+          work on Calico's nftables dataplane, from Calico 3.29 on. The option ``dataplane``
+          has the new value ``nftables``, and is detected from the node. A switch
+          writes the new rules before it removes the old ones, and ``state=absent``
+          removes them from both dataplanes.
       minor_changes:
         - A variable of a role whose value is an undefined variable is no longer ignored
           silently. A warning names it.
+        - Audits and explain read Pods, Namespaces and network policies, and the archive
+          of collect has them without commands and variables. Without the right to
+          list a kind, a note says that it was not checked. docs/security.md has the
+          new role.
         - Effects of Calico's rules name pools, floating IPs and blocked ranges, such
           as ``pods of the pool default to the outside``. Each entry of ``traffic.changes``
           has the new key ``subject``.
+        - Guards, rollbacks, restoring after a reboot or a flush, and ``follow`` work
+          with Calico's nftables dataplane. A rollback restores only the modules'
+          own parts of the tables ``calico``, and also undoes a switch of the dataplane.
         - If one check of an audit fails or lacks a part of the node state, the audit
           names it as ``not-diagnosed``, and reports the findings of all other checks.
         - In a plan with ``nodenet_current_endpoints``, the field ``chains`` of a
           group names the service ports that change, as the diff does.
+        - Last-applied configurations and rollback snapshots now have format 3, and
+          cluster snapshots format 5. Older files and plans still work. If a guard
+          that an older version has armed is still running, confirm that run or roll
+          it back before you change the node.
         - On a cluster that changes, the nodes compare their rules themselves, as
           on a quiet cluster. The controller only checks the services that have changed
           during the request.
@@ -310,19 +378,50 @@ releases:
           task prints how many nodes are done.
         - The reference lists the modules and filters for internal steps apart from
           the others.
+        - The role ``node`` installs nft if ``calico_nat_dataplane`` is ``nftables``,
+          and no iptables and ipset if no module needs them.
         - With ``--check --diff``, the modules list the options that change above
           the diff.
+        - '``collect`` also stores the state of links, tunnels, neighbours and the
+          FDB. Earlier releases cannot read the new archives. Earlier archives can
+          still be read.'
+        - '``verify``, ``explain`` and ``packet_trace`` read links, routes, routing
+          rules, neighbours and the FDB from the saved output of ``ip -j`` and ``bridge
+          -j``. ``docs/files.md`` has the commands. With incomplete files, routes
+          are not checked, and the result names the missing command.'
         - apply, rollback - after Ctrl-C, a lost node or a conflict with another run,
           print the guards that are armed, their deadlines, and the commands that
           roll back or confirm. The messages of the modules have a command, too.
+        - calico_masq - in nftables, nested pools, overlapping hosts and an interface
+          filter such as ``eth+`` are written in an equivalent form.
+        - calico_masq, floating_ip, service_loop_block, calico_host_ips - a node without
+          Felix follows ``nftablesMode`` of the FelixConfiguration if it is ``Enabled``
+          or ``Disabled``. Set ``dataplane=iptables`` to keep it on iptables.
+        - calico_masq, floating_ip, service_loop_block, calico_host_ips - the option
+          ``kube_proxy_mode`` tells the detection which mode kube-proxy gets in the
+          same play.
         - cluster_snapshot - snapshots have format 3, which records the kinds that
           were read and have no objects. Older snapshots and plans stay valid.
+        - cluster_snapshot - the option ``workloads`` keeps Pods, Namespaces and policies
+          for ``node_audit``.
         - cluster_snapshot - with the API as the source, Pods are read if floating
           IPs are enabled, unless ``kinds`` is set. This needs the verb ``list`` for
           the resource ``pods``. The new option ``floating_ips`` reads them in any
           case.
         - commit_guard - add the option ``undo_confirmed``, and return ``runs`` and
           ``clock`` for ``state=gathered``.
+        - explain - ``nodenet_connect`` tries each endpoint and names those that fail,
+          and tries full-sized packets in both directions. It sends nothing to link-local
+          and metadata addresses.
+        - explain - a path whose result is open on one node is followed to the next,
+          so a certain failure there gives No.
+        - explain - each Yes names what was not checked, such as the network between
+          the nodes, the listener, or that a load balancer address is announced. ``explain_step``
+          returns this as ``not_checked``.
+        - explain - the new variable ``destination`` takes a Service, also a headless
+          one, a pod with a port, or ``ADDRESS:PORT[/udp]``. ``service`` is another
+          name for it and takes the same forms. If they differ, the one that is given
+          with ``-e`` counts.
         - kube_nat_chains - the documentation lists the fields of inline Services
           and EndpointSlices, and has an example.
         - kube_nat_chains, calico_masq, floating_ip, service_loop_block - warnings
@@ -330,6 +429,10 @@ releases:
           by hand, and suggest a correction. Examples are misspelled keys, an EndpointSlice
           that matches no Service or port, and an address of the node as a floating
           IP.
+        - molecule - the scenarios of the Calico modules run on Calico's nftables
+          dataplane with ``NODENET_DATAPLANE=nftables``.
+        - nftables_readiness - the findings ``calico_nested_pools`` and ``calico_interface_filter``
+          name input on which Felix 3.32.1 crashes in its nftables dataplane.
         - plan - fails if a node would change and ``nodenet_fail_on`` has the new
           entry ``changes``. A list without it concerns only audits, as before.
         - "plan - table, page and Markdown begin with a switch of the mode or the\
@@ -337,6 +440,50 @@ releases:
           \ In check mode, the modules return them as ``option_changes``."
         - plan, verify - the version in ``plan.json``, ``verify.json`` and the reports
           identifies the release. Plans, reports and archives of 0.1.0 are still accepted.
+        - verify - Calico's rules are compared on its nftables dataplane too, on live
+          nodes, in saved files and in archives. Such a node was ``not compared``,
+          and ``differs`` from saved files.
+        - verify - ``verify.html`` and ``verify.json`` have a matrix of the nodes,
+          with predicted and measured connections between their pods, and the causes.
+        - verify - an audit needs less CPU time on each node, because a healthy node
+          no longer compiles the code that writes rules or describes differences.
+        - verify - if some rules of a node cannot be compared, all reports give the
+          verdict of each part. ``verify.json`` has them as ``parts``.
+        - verify - nodes share a line of the table if their messages differ only by
+          their name, a process id or a path.
+        - verify - with ``nodenet_connect``, an existing pod of each node connects
+          to pods on three other nodes, asks the cluster's DNS and tries full-sized
+          packets. This finds filters between nodes, faulty checksum offload and MTU
+          black holes, which show in the state of no node.
+        - verify and explain - ask the health port of a running Felix (``felix-unhealthy``),
+          and note advertised service ranges without loop prevention (``service-loop``).
+        - verify and explain - in IPVS mode, a Service that has the address of another
+          node is ``broken`` (``node-address-bound``). In the other modes, an audit
+          now gives only a note about such an external IP.
+        - verify and explain - name the network policy that denies a connection, with
+          direction, pod and the source address that it saw. The names come from the
+          rule comments of Calico and kube-router.
+        - verify and explain - report policies that cut pods off the cluster's DNS
+          (``dns-denied``, and ``dns-down`` for all pods).
+        - verify and explain - report replies that leave through another interface
+          than their request (``reply-path``), rules of the plugin portmap for pods
+          that are gone (``stale-host-port``), and UDP flows that miss a host port.
+        - verify and explain - tell whether pods reach hosts outside the cluster,
+          and which pool or rule masquerades them. A node is ``broken`` if it contradicts
+          ``natOutgoing`` or the other nodes (``masquerade-missing``), or has a pod
+          in no IPPool (``pod-outside-pools``).
+        - 'verify and explain tell why a Service does not work: its selector matches
+          no pod, its pods are not ready, its ``targetPort`` is wrong, or the program
+          listens only on loopback. They read the listeners in the namespaces of the
+          pods, and ask each ``healthCheckNodePort``.'
+        - 'verify, explain - check the network between the pods of different nodes:
+          routes in both families, tunnel devices, neighbours, FDB entries, VNI, port
+          and MAC address, the address that the CNI has chosen for a node, links that
+          are down, hairpin mode and MTUs. The certain outage of a single other node
+          makes a node ``broken``.'
+        - verify, merge_reports - compare the nodes with each other, also across slices.
+          ``verify.json`` now has version 2, with the new key ``summaries``. Files
+          of version 1 can still be merged.
         - verify, merge_reports, plan, nftables_readiness - write a JUnit file with
           one test case for each node. An audit also writes ``verify.md``. See ``docs/ci.md``.
       release_summary: Playbooks, inventories and stored files of 0.1.0 keep working,
@@ -344,16 +491,27 @@ releases:
         porting guide.
     fragments:
       - 0.2.0.yml
+      - audit-speed.yml
       - busy-audit.yml
+      - calico-nftables-agent.yml
+      - calico-nftables-audit.yml
+      - calico-nftables-modules.yml
+      - cluster-edge.yml
+      - connect.yml
       - diff-options.yml
+      - explain-destinations.yml
       - follow-beside-other-programs.yml
       - input-of-the-cluster.yml
+      - links-and-saved-routes.yml
       - lost-requests.yml
       - molecule-for-users.yml
       - one-judge.yml
+      - pod-network.yml
+      - policies.yml
       - reports-of-plans-and-audits.yml
       - settings.yml
       - silent-watch.yml
       - traffic-effects-beside-felix.yml
       - window-rollback.yml
+      - workloads.yml
     release_date: '2026-12-26'
