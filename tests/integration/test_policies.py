@@ -65,8 +65,9 @@ def felix(host, folder, environment, port=9099, status=200):
     program = folder / "calico-node"
     program.symlink_to(sys.executable)
     with process(host, [str(program), "-c", FELIX, str(port), str(status), "-felix"], stdout=-1,
-                 env={**os.environ, **environment}) as started, started.stdout:
-        assert started.stdout.readline()
+                 env={**os.environ, **environment}) as started:
+        with started.stdout as output:
+            assert output.readline()
         yield started
 
 

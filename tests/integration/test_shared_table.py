@@ -95,8 +95,8 @@ DAMAGES = {
     "set type": (_new_set("type ipv4_addr : verdict;").replace("add set", "add map"), "cali40masq-ipam-pools"),
     "extra rule": ("insert rule ip calico nat-cali-nat-outgoing accept", "nat-cali-nat-outgoing"),
     "flag": ("flush chain ip calico nat-cali-nat-outgoing\nadd rule ip calico nat-cali-nat-outgoing ip saddr "
-           "@cali40masq-ipam-pools ip daddr != @cali40network-ip-pools counter masquerade random",
-           "nat-cali-nat-outgoing"),
+             "@cali40masq-ipam-pools ip daddr != @cali40network-ip-pools counter masquerade random",
+             "nat-cali-nat-outgoing"),
     "shared chain": ("flush chain ip calico nat-cali-POSTROUTING", "nat-cali-POSTROUTING"),
     "rule twice": (f"add rule ip calico nat-cali-POSTROUTING counter {TO_OUTGOING}", "nat-cali-POSTROUTING"),
     "jump": ("flush chain ip6 calico nat-POSTROUTING", "nat-POSTROUTING"),

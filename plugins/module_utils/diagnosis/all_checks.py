@@ -48,6 +48,8 @@ CHECKS = (
     policy_sets.CHECK,
     dns_policies.CHECK,
     pod_links.CHECK,
+    # That a pod is in no pool says more than that there is no route to it.
+    egress.CHECK,
     peers.CHECK,
     delivery.CHECK,
     pod_routes.CHECK,
@@ -56,7 +58,6 @@ CHECKS = (
     tunnels.CHECK,
     reverse_path.CHECK,
     reply_paths.CHECK,
-    egress.CHECK,
     host_ports.CHECK,
     host_ports.FLOWS_CHECK,
     udp_flows.CHECK,

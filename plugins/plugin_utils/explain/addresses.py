@@ -85,7 +85,8 @@ def to_pod(lookup: Lookup, pod: Pod) -> Destination:
 def to_address(lookup: Lookup) -> Destination:
     """Return what an address and a port belong to. Raises ``ValueError``."""
     address, port, cluster = lookup.target.address, lookup.target.numbered_port, read_addresses(lookup.items)
-    assert port
+    if not port:
+        raise lookup.target.error("an address needs the number of a port")
     service_port = service_port_at(lookup.target, cluster)
     if service_port and (service := service_named(*service_port.key[:2], lookup.items)):
         return to_service(lookup, service, service_port)

@@ -33,7 +33,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question imp
 
 MOST_ENDPOINTS = 20
 #: Runs a request on the node that is being read. Returns the response, or why there is none.
-Send = Callable[[ProbeRequest], "ProbeResponse | str"]
+Send = Callable[[ProbeRequest], ProbeResponse | str]
 
 
 @dataclass

@@ -109,7 +109,7 @@ def test_unready_pods_are_named_with_their_reason(options, reason):
 def test_an_unknown_port_name_is_broken_only_on_the_nodes_of_the_pods():
     items = [selecting({"app": "web"}, "htttp"), WITHOUT_PORTS, WEB]
     report = cluster_report(ClusterWorkloads(items), items)
-    [[host, [finding]]] = report.by_host({"node1": "host1", "node2": "host2"}).items()
+    [[host, [finding]]] = list(report.by_host({"node1": "host1", "node2": "host2"}).items())
     assert (host, finding.code, finding.severity) == ("host1", "unknown-target-port", "broken")
     assert "htttp" in finding.evidence and "http (8080/tcp)" in finding.evidence
     assert not report.by_host({"node2": "host2"})

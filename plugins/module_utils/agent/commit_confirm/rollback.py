@@ -20,9 +20,9 @@ import time
 from collections.abc import Callable, Sequence
 from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import (
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import (  # pylint: disable=W0611
     last_applied,
-    proxy_imports,  # noqa: F401 pylint: disable=W0611
+    proxy_imports,  # noqa: F401
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, history, timer
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import (

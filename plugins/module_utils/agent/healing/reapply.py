@@ -10,9 +10,9 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import (
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import (  # pylint: disable=W0611
     last_applied,
-    proxy_imports,  # noqa: F401 pylint: disable=W0611
+    proxy_imports,  # noqa: F401
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import find_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
