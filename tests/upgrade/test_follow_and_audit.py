@@ -98,7 +98,7 @@ def test_an_archive_gives_the_results_of_the_audit_that_collected_it(folder):
     fleet.write("inventory.yml", {"all": {"hosts": {"node1": variables}}})
     fleet.playbook("verify").failed("1 node: 1 differ")
     report = fleet.read(".nodenet/verify.json")
-    assert report["nodes"] == stored["nodes"]
+    assert report["nodes"] == {host: {**result, "parts": {}} for host, result in stored["nodes"].items()}
     # The node has the endpoint of the second cluster. Later releases may correct or add other findings.
     for content in (stored, report):
         assert ("stale", ["default/web0:http"]) in [(entry["code"], entry["subject"]) for entry in content["findings"]]
