@@ -26,7 +26,7 @@ sys.path.insert(0, str(_HERE.parent))
 from support.node import Node, node
 
 #: How often each run is repeated (odd). The median counts.
-_ROUNDS = 7
+_ROUNDS = 15
 #: The default limit of the kubelet.
 _PODS = 110
 _DATAPLANES = ("iptables", "nftables")
