@@ -8,6 +8,7 @@ Each is named by the audit of all nodes and by ``explain``, and similar healthy 
 
 from __future__ import annotations
 
+import json
 from contextlib import ExitStack
 
 import pytest
@@ -20,6 +21,7 @@ from support.audits import audit_request
 from support.builders import endpoint, endpoint_slice, service
 from support.connections import LONG
 from support.explain import codes_of, explain, read_state
+from support.network_audits import audit_states, captured, states_of
 from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW, tunnel_cluster
 
 pytestmark = pytest.mark.slow
@@ -148,6 +150,17 @@ def test_a_network_with_routes_to_pods_needs_no_masquerading(build, cni, change,
     edge.reaches("client1", GATEWAY, 8080)
     edge.assert_audit(code, words, "note")
     edge.assert_answer(POD, OUTSIDE, "unknown")
+
+
+def test_every_kind_of_tunnel_counts_as_an_overlay(build, tmp_path):
+    """The kernel may lack the other kinds, so the captured states get them."""
+    edge = build(FLANNEL)
+    edge.items[:] = [{**item, "metadata": {**item["metadata"], "annotations": {}}} for item in edge.items]
+    text = json.dumps(captured(edge.cluster.nodes))
+    assert '"vxlan"' in text
+    for kind in ("geneve", "gre", "ip6tnl"):
+        report = audit_states(edge.items, states_of(json.loads(text.replace('"vxlan"', f'"{kind}"'))), tmp_path)
+        assert "pod-address-kept" in {finding.code for finding in report.hosts["node1"].findings}, kind
 
 
 def test_a_node_without_a_route_to_the_internet_is_not_compared(build):

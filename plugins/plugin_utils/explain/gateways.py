@@ -10,12 +10,10 @@ from typing import NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNKNOWN, Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.pod_routes import POD_ROUTE
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import OVERLAYS, Route
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, intersect
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
-
-_TUNNELS = ("vxlan", "geneve", "ipip", "ip6tnl", "gre", "wireguard")
 
 
 class Router(NamedTuple):
@@ -58,5 +56,5 @@ def assumed_gateway(gateway: str, address: str, sender: Router, receiver: Router
 def _is_direct(view: NodeView, route: Route) -> bool:
     links = view.rules.routing.links if view.rules.routing else {}
     return bool(intersect(view.addresses([route.gateway]), view.node_addresses)) or (
-        not route.network.endswith("/0") and any(links[name].kind in _TUNNELS for name in route.interfaces
+        not route.network.endswith("/0") and any(links[name].kind in OVERLAYS for name in route.interfaces
                                                  if name in links))

@@ -44,6 +44,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     single,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
+    CLIENT_PORT,
     address_number,
     network_ranges,
     protocol_number,
@@ -58,8 +59,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question imp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.unchecked import coverage_of, unread_rules
 
 _OPEN_FIELDS = "the source address or an interface"
-#: A port that Linux gives to clients. If it were left open, each rule that closes a port could match the reply.
-_SOURCE_PORT = 47123
 
 
 class Request(NamedTuple):
@@ -101,7 +100,7 @@ def ways_through(question: Question, view: NodeView, request: Request) -> Iterat
     is_local_pod = request.source and not request.sender and question.source.node == view.node_name
     sent, from_node = with_interfaces(rules, Packets(
         network_ranges(request.source) if request.source else sender(rules, destination), destination,
-        single(protocol_number(question.frontend.protocol)), single(_SOURCE_PORT), single(request.port),
+        single(protocol_number(question.frontend.protocol)), single(CLIENT_PORT), single(request.port),
         in_interface=pod_interfaces(view, network_ranges(request.source)) if is_local_pod else ANY, state=NEW))
     exchanges = connect(rules, Branch(sent), from_node, all_steps=True)
     client_kind = _client_kind(question, request, from_node)

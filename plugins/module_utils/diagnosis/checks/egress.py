@@ -31,6 +31,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.d
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Fact
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import OVERLAYS, PAIRS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange, connect
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Observer
@@ -49,7 +50,6 @@ TOPIC = "egress"
 #: What a node does with the requests of its pods. ``DECIDED``: they pass, and an IPPool decides on the source.
 MASQUERADED, KEPT, DECIDED, STOPPED = "masqueraded", "kept", "decided", "stopped"
 _HTTPS = 443
-_TUNNELS = ("vxlan", "ipip", "geneve", "wireguard")
 #: How many pods of a bridge or of a pool are traced at most.
 _MOST_PODS = 8
 
@@ -105,7 +105,7 @@ def _summary(view: NodeView, routing: Routing, results: Sequence[_Result]) -> Eg
     if cause := by_code.get(POD_ADDRESS_KEPT):
         if all(pool_of(view, pod.address) for pod, _cause in results):
             return Egress(DECIDED)
-        has_overlay = any(routing.links[name].kind in _TUNNELS for route in view.pod_routes
+        has_overlay = any(routing.links[name].kind in OVERLAYS for route in view.pod_routes
                           for name in route.interfaces if name in routing.links)
         return Egress(KEPT, cause.evidence, cause.step.chain if cause.step else "", has_overlay)
     if results and all(cause and cause.code == BLOCKED for _pod, cause in results):
@@ -122,7 +122,7 @@ def _routed_pods(view: NodeView, routing: Routing) -> Iterator[Client]:
             continue
         name, address = route.interfaces[0], network_ranges(route.network)
         is_pod = name.startswith("cali") or (
-            route in known and name in routing.links and routing.links[name].kind in ("veth", "netkit"))
+            route in known and name in routing.links and routing.links[name].kind in PAIRS)
         if is_pod and only(address) is not None and not intersect(address, view.hosts):
             pool = pool_of(view, address)
             counts[pool] = counts.get(pool, 0) + 1

@@ -27,7 +27,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.conne
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, only, single, subtract
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import UNKNOWN
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, protocol_number
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
+    CLIENT_PORT,
+    address_number,
+    protocol_number,
+)
 
 LOOPBACK_ONLY = Code(
     "loopback-only", BROKEN, "the program in a pod listens on the target port only at `127.0.0.1` or `::1`",
@@ -37,7 +41,6 @@ NOT_LISTENING = Code(
     "the pod serves another port of the Service, or may still be starting",
     "Set targetPort of the Service to the port of the program, or let the program listen on it at the pod's address")
 _MAX_PORTS = 8
-_CLIENT_PORT = 47123
 
 
 class _Target(NamedTuple):
@@ -168,7 +171,7 @@ def _is_redirected(view: NodeView, target: _Target) -> bool:
     source = subtract(view.node_addresses, view.rules.local)[:1] or (address_number(target.address),)
     packets, from_node = with_interfaces(view.rules, Packets(
         single(source[0]), single(address_number(target.address)), single(protocol_number(target.protocol)),
-        single(_CLIENT_PORT), single(target.port), state=NEW))
+        single(CLIENT_PORT), single(target.port), state=NEW))
     return any(exchange.request.branch.original or exchange.request.verdict == UNKNOWN
                for exchange in connect(view.rules, Branch(packets), from_node))
 

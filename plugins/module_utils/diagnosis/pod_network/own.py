@@ -22,7 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_networ
     CniNode,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import PAIRS, Route
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
@@ -35,7 +35,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST, Routing
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, network_ranges
 
-POD_LINKS = ("veth", "netkit")
 #: With a link of Cilium, kube-router, OVN, Antrea or Weave, the objects of Calico and flannel are leftovers.
 _OTHER_CNIS = ("cilium_host", "kube-bridge", "ovn-k8s-mp0", "antrea-gw0", "weave")
 #: The backends of flannel that give each node routes to all pods, with the names of their devices in IPv4 and IPv6.
@@ -143,7 +142,7 @@ class OwnNetwork:
         """The ports for pods of each bridge that has some, and an address among those of pods."""
         ports: dict[str, list[str]] = {}
         for name, link in self.links.items():
-            if link.kind in POD_LINKS and self.routing.is_bridge(link.master):
+            if link.kind in PAIRS and self.routing.is_bridge(link.master):
                 ports.setdefault(link.master, []).append(name)
         own = self.view.addresses([*self.networks_of(self.view.node_name), *self.local_endpoints])
         return {name: names for name, names in ports.items() if intersect(self.subnets(name), own)
@@ -154,7 +153,7 @@ class OwnNetwork:
         """The address of each pod that has a route of its own, by the name of its link."""
         return {route.interfaces[0]: network_ranges(route.network) for route in self.view.pod_routes
                 if route.type == UNICAST and not route.gateway and route.network.endswith(("/32", "/128"))
-                and route.interfaces and self.links[route.interfaces[0]].kind in POD_LINKS}
+                and route.interfaces and self.links[route.interfaces[0]].kind in PAIRS}
 
     @cached_property
     def pods(self) -> Ranges:
@@ -201,7 +200,7 @@ class OwnNetwork:
         peers = self.view.addresses(address for address in others.values() if address != chosen)
         is_alone = bool(link) and not intersect(self.subnets(link), peers)
         if is_alone and self.routing.is_bridge(link) and all(
-                port.kind in POD_LINKS for port in self.links.values() if port.master == link) and not any(
+                port.kind in PAIRS for port in self.links.values() if port.master == link) and not any(
                 route.gateway and link in route.interfaces for route in self.routing.routes):
             yield f"which belongs to {link}, a bridge that leads to no other node{instead}", True
         if twin := next((peer for peer, address in others.items() if address == chosen), ""):

@@ -90,3 +90,5 @@ LOOPBACK = {IPV4: network_ranges("127.0.0.0/8"), IPV6: network_ranges("::1")}
 MULTICAST = {IPV4: network_ranges("224.0.0.0/4"), IPV6: network_ranges("ff00::/8")}
 #: Linux takes the ports of clients from this range by default.
 CLIENT_PORTS = (32768, 61000)
+#: One of them. If a trace left the port open, each rule that closes a port could match the reply.
+CLIENT_PORT = 47123
