@@ -1,5 +1,5 @@
 ---
-requires_ansible: ">=2.19.0"
+requires_ansible: ">=2.18.0"
 action_groups:
   nodenet:
     - calico_host_ips
@@ -20,5 +20,9 @@ plugin_routing:
       action_plugin: metal.nodenet.kube_nat_chains
     nftables_readiness:
       action_plugin: metal.nodenet.kube_nat_chains
+    connection_probe:
+      action_plugin: metal.nodenet.packet_trace
+    ipvs_cleanup:
+      action_plugin: metal.nodenet.packet_trace
     node_agent:
       action_plugin: metal.nodenet.commit_guard

@@ -24,6 +24,9 @@
       state_dir: /run/nodenet-demo
       detect_local: "{{ demo_detect_local }}"
   tasks:
+    - name: Check the version of ansible-core
+      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+
     - name: Demo
       block:
         - name: Create a node with four pods and rules of other programs, and an external client

@@ -30,6 +30,9 @@
     fleet_ignore_plan: true
     fleet_reads_only: true
   tasks:
+    - name: Check the version of ansible-core
+      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+
     - name: Look up the source and the destination
       metal.nodenet.explain_step:
         source: "{{ source | default('') }}"

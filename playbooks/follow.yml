@@ -24,6 +24,9 @@
   vars:
     fleet_api: "{{ nodenet_cluster_api | default(nodenet_inventory_cluster.api | default({})) or {} }}"
   tasks:
+    - name: Check the version of ansible-core
+      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+
     - name: Check the variables
       metal.nodenet.change_step:
         step: check_variables

@@ -20,6 +20,9 @@
   vars:
     fleet_files: "{{ [nodenet_reports | default([])] | flatten | map('expanduser') | map('realpath') | list }}"
   tasks:
+    - name: Check the version of ansible-core
+      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+
     - name: Remove the report of the last run
       metal.nodenet.plan_report:
         begin: true

@@ -13,6 +13,9 @@
     ansible_python_interpreter: "{{ ansible_playbook_python }}"
     init_directory: "{{ 'molecule/nodenet' | realpath }}"
   tasks:
+    - name: Check the version of ansible-core
+      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+
     - name: Refuse to overwrite changed files
       ansible.builtin.assert:
         that: >-

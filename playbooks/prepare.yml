@@ -13,6 +13,9 @@
   vars_files:
     - vars/hosts.yml
   tasks:
+    - name: Check the version of ansible-core
+      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+
     - name: Check the variables
       metal.nodenet.change_step:
         step: check_variables

@@ -17,6 +17,9 @@
   vars_files:
     - vars/hosts.yml
   tasks:
+    - name: Check the version of ansible-core
+      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+
     - name: Start the batch
       metal.nodenet.change_step:
         step: start

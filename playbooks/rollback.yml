@@ -18,6 +18,9 @@
     - vars/hosts.yml
     - vars/fleet.yml
   tasks:
+    - name: Check the version of ansible-core
+      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
+
     - name: Start the run
       metal.nodenet.change_step:
         step: start

@@ -26,6 +26,7 @@ class ActionModule(ActionBase):
         """Return the report."""
         super().run(tmp, task_vars)
         variables = Variables.of_task(self, task_vars)
+        variables.check_nested()
         problem = ignored_pattern(variables, self._task)
         if problem:
             Display().warning(problem)

@@ -11,6 +11,7 @@ from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
 from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.store import SurveyFiles
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
 
@@ -31,8 +32,7 @@ class ActionModule(ActionBase):
         result: dict[str, Any] = {"failed": True, "msg": "nodenet_connect is off for this host"}
         try:
             if variables.is_on("nodenet_connect"):
-                result = self._execute_module(module_name="metal.nodenet.connection_probe",
-                                              module_args={"request": request}, task_vars=task_vars)
+                result = run_on_node(self, "metal.nodenet.connection_probe", {"request": request}, task_vars)
         except (AnsibleError, ValueError) as error:
             result = {"failed": True, "msg": str(error)}
         finally:

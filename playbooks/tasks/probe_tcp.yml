@@ -4,7 +4,8 @@
   ansible.builtin.wait_for:
     host: "{{ nodenet_probe.tcp.host }}"
     port: "{{ nodenet_probe.tcp.port }}"
-    timeout: "{{ [1, (nodenet_probe.retries | default(3)) * (nodenet_probe.delay | default(2))] | max }}"
+    timeout: >-
+      {{ [1, (nodenet_probe.retries | default(3) | int * nodenet_probe.delay | default(2) | float) | int] | max }}
     connect_timeout: 2
     msg: "{{ nodenet_probe.name }}: no connection to {{ nodenet_probe.tcp.host }} port {{ nodenet_probe.tcp.port }}"
   register: fleet_probe_result

@@ -1,6 +1,9 @@
 ---
 # Reads the cluster's objects once for all nodes, and saves them as a snapshot on the controller. In a play with
 # fleet_dest, it first removes the report of the last run there. fleet_audit and fleet_readiness select the report.
+- name: Check the version of ansible-core
+  ansible.builtin.import_tasks: ../../roles/node/tasks/check_ansible.yml
+
 - name: Read the cluster
   nodenet_read_cluster:
   vars:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Action plugin ``change_step``. It runs on the controller and does not connect to the host of the task."""
+"""Action plugin ``change_step``. Only the step ``find_python`` connects to the host of the task."""
 
 from __future__ import annotations
 
@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import probe_steps
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import read_context
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import NEWER_PYTHON, run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError, read_results
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
@@ -51,7 +52,7 @@ class ActionModule(ActionBase):
             "check_variables": self._check_variables, "start": self._start, "start_apply": self._start_apply,
             "check_input": self._check_input, "check_nodes": self._check_nodes, "decide": self._decide,
             "applied": self._applied, "select_run": self._select_run, "rolled_back": self._rolled_back,
-            "removed": self._completed, "connect": self._connect}
+            "removed": self._completed, "connect": self._connect, "find_python": self._find_python}
         if step not in steps:
             raise AnsibleActionFail(f"step: {step!r} is not one of {', '.join(steps)}")
         try:
@@ -67,9 +68,22 @@ class ActionModule(ActionBase):
         write_private(path, json.dumps(options["kubeconfig"], default=str).encode())
         return {"options": {**options, "kubeconfig": path}}
 
+    def _find_python(self) -> dict[str, Any]:
+        """Return the path of a newer Python if Ansible's own modules need one; otherwise an empty path."""
+        try:
+            result = run_on_node(self, "ansible.builtin.ping", {}, self._variables.raw)
+        finally:
+            self._remove_tmp_path(self._connection._shell.tmpdir)
+        path = result.get(NEWER_PYTHON, "")
+        if path and "ansible_python_interpreter" in self._variables.extra:
+            raise ValueError("the extra variable ansible_python_interpreter names a Python that is too old for "
+                             f"Ansible. Set it to {path}")
+        return {"failed": True, "msg": error_of(result)} if result.get("failed") else {"path": path}
+
     def _check_variables(self) -> dict[str, Any]:
         """Stop a run that would change hosts which the user has tried to leave out."""
         if self._value("inventory_hostname") == self._value("ansible_play_hosts_all")[0]:
+            self._variables.check_nested()
             problem = ignored_pattern(self._variables, self._task)
             if problem:
                 raise ValueError(f"{problem}. No node was changed")
@@ -129,7 +143,10 @@ class ActionModule(ActionBase):
             except OSError as error:
                 Display().warning(f"nodenet_dir: the run cannot be noted in {self._value('fleet_dir')}: "
                                   f"{error.strerror}. A rollback with --limit must name it in nodenet_rollback_run")
-        return {"writes": writes, "probes": self._probes()}
+        probes = self._probes()
+        if probes and any(NEWER_PYTHON in result for result in results.values()):
+            probes.insert(0, {"position": 0, "kind": "python"})
+        return {"writes": writes, "probes": probes}
 
     def _applied(self) -> dict[str, Any]:
         error = self._value("fleet_error")

@@ -38,6 +38,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.progress imp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_node_name
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import print_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NODE_UNREACHABLE, error_of
@@ -87,7 +88,9 @@ class ActionModule(ActionBase):
             del given[unused]
 
     def _start(self, options: dict[str, Any]) -> Progress:
-        problem = ignored_pattern(Variables.of_task(self, self._variables), self._task)
+        variables = Variables.of_task(self, self._variables)
+        variables.check_nested()
+        problem = ignored_pattern(variables, self._task)
         if problem:
             Display().warning(problem)
         names = parse_names(options["source"] or "", options["destination"] or "", options["service"] or "")
@@ -136,8 +139,7 @@ class ActionModule(ActionBase):
 
     def _run_on_node(self, module: str, **arguments: Any) -> dict[str, Any]:
         try:
-            return dict(self._execute_module(module_name=f"metal.nodenet.{module}", module_args=arguments,
-                                             task_vars=self._variables))
+            return run_on_node(self, f"metal.nodenet.{module}", arguments, self._variables)
         except AnsibleError as error:
             return {"failed": True, "unreachable": isinstance(error, AnsibleConnectionFailure), "msg": error.message}
         finally:

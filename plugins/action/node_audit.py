@@ -53,6 +53,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import (
     SUSPICIOUS_INPUT,
@@ -199,8 +200,7 @@ class ActionModule(ActionBase):
 
     def _ask(self, request: AuditRequest) -> AuditResponse:
         """Run the module on the node."""
-        result = self._execute_module(module_name="metal.nodenet.node_audit", module_args={"request": pack(request)},
-                                      task_vars=self._variables.raw)
+        result = run_on_node(self, "metal.nodenet.node_audit", {"request": pack(request)}, self._variables.raw)
         if result.get("failed"):
             raise ValueError(error_of(result))
         response: AuditResponse = unpack(result["response"])

@@ -128,6 +128,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.nodes import
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import as_text
 
 #: The group of all nodes.
 _GROUP = "nodes"
@@ -197,7 +198,7 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
         if self.inventory.groups[_GROUP].vars.get(_SOURCE, source) != source:
             raise ClusterFileError("the inventory already has the nodes of another cluster. Use one inventory for each "
                                    "cluster")
-        self.inventory.set_variable(_GROUP, _SOURCE, source)
+        self.inventory.set_variable(_GROUP, _SOURCE, as_text(source))
         try:
             for node in nodes:
                 self._add_node(node)
@@ -218,7 +219,7 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
         if internal_ip(node):
             variables["ansible_host"] = internal_ip(node)
         for variable, value in variables.items():
-            self.inventory.set_variable(name, variable, value)
+            self.inventory.set_variable(name, variable, as_text(value))
         for group in group_names(node):
             self.inventory.add_host(name, group=self.inventory.add_group(self._sanitize_group_name(group)))
         strict = self.get_option("strict")

@@ -5,7 +5,7 @@
 
 Ansible sends a module as a zip file of sources, and the node agent is one, too. ``zipimport`` compiles each source
 twice: first only to tell its file name. That is a quarter of the time of an audit. So each entry point imports this
-module first.
+module first. It also ends a Python that is too old, before anything is written.
 """
 
 from __future__ import annotations
@@ -13,6 +13,9 @@ from __future__ import annotations
 import os
 import sys
 import zipimport
+
+if sys.hexversion < 0x03090000:
+    raise SystemExit(f"metal.nodenet needs Python 3.9 or newer, but {sys.executable} is {sys.version.split()[0]}")
 
 _FOLDER = os.path.dirname(__file__)
 

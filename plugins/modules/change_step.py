@@ -14,6 +14,7 @@ author:
   - the metal.nodenet authors (@metal-nodenet)
 description:
   - Compares cluster and nodes with a plan, and determines the outcome of each node for the final table.
+  - One step looks for a newer Python on a node. The others run only on the controller.
   - It reads internal variables of the playbooks, and its results are internal, too. Use the playbooks instead.
 extends_documentation_fragment:
   - ansible.builtin.action_common_attributes
@@ -37,11 +38,13 @@ attributes:
   async:
     support: none
   become:
-    support: none
+    support: partial
+    details: Only to look for a newer Python.
   bypass_host_loop:
     support: none
   connection:
-    support: none
+    support: partial
+    details: Only to look for a newer Python.
   delegation:
     support: none
 """

@@ -73,6 +73,11 @@ path:
   returned: for O(state=present)
   type: str
   sample: /var/lib/nodenet/agent/nodenet.pyz
+python:
+  description: Path of the Python interpreter that has run the module. It is new enough for the node agent.
+  returned: for O(state=present)
+  type: str
+  sample: /usr/bin/python3.12
 """
 
 from ansible.module_utils.basic import AnsibleModule

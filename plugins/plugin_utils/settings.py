@@ -16,10 +16,9 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
-from ansible.errors import AnsibleActionFail, AnsibleError, AnsibleUndefinedVariable, AnsibleValueOmittedError
+from ansible.errors import AnsibleActionFail, AnsibleError, AnsibleUndefinedVariable
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
-from ansible.template import trust_as_template
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
@@ -28,6 +27,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import shor
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH
 from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options
+from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import HAS_TRUST, evaluate, is_defined
 
 KUBE_PROXY = "kube_nat_chains"
 CALICO_MODULES = tuple(name for name in MODULE_ORDER if name != KUBE_PROXY)
@@ -49,6 +49,9 @@ _NOT_EMPTY = ("cluster", "families", "node_name", "node_addresses", "allowed_ext
 #: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.
 _SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
                      "select": "nodenet_select"}
+#: The lists and dictionaries to which the playbooks apply the filter ``default``.
+_NESTED = (*_SOURCE_VARIABLES.values(), "nodenet_refuse", "nodenet_ignore", "nodenet_fail_on", "nodenet_reports",
+           "nodenet_serial", "nodenet_hosts", "follow_conntrack_timeouts")
 
 
 class Variables:
@@ -68,10 +71,7 @@ class Variables:
 
     def get(self, name: str) -> Any:
         """Return the value of a variable; None if it is not set. Raises ``AnsibleError`` for an invalid template."""
-        try:
-            return self._templar.template(self.raw[name]) if name in self.raw else None
-        except AnsibleValueOmittedError:
-            return None
+        return evaluate(self._templar, self.raw[name]) if name in self.raw else None
 
     def is_on(self, name: str, default: bool = False) -> bool:
         """Return the value of a switch. Raises ``ValueError`` if it is no boolean."""
@@ -83,7 +83,16 @@ class Variables:
 
     def is_defined(self, name: str) -> bool:
         """Return the result of Jinja's test, which is also false if the value is an undefined variable."""
-        return bool(self._templar.evaluate_expression(trust_as_template(f"{name} is defined")))
+        return name in self.raw and is_defined(self._templar, name, self.raw[name])
+
+    def check_nested(self) -> None:
+        """Raise ``AnsibleActionFail`` if a list or dictionary for the playbooks has an undefined value.
+
+        ansible-core 2.18 would use the default of the whole variable, and so for example read another cluster.
+        """
+        for name in () if HAS_TRUST else _NESTED:
+            if self.is_defined(name):
+                _read(self, name, is_optional=False)
 
 
 class Options(NamedTuple):
@@ -119,6 +128,7 @@ def task_options(module: str, arguments: Mapping[str, Any], variables: Variables
 
 def snapshot_options(variables: Variables) -> Options | None:
     """Return the options of ``cluster_snapshot`` in a playbook; None if no variable names a source."""
+    variables.check_nested()
     source = variables.get("fleet_source")
     if not source:
         return None

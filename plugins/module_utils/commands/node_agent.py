@@ -9,6 +9,7 @@ import contextlib
 import hashlib
 import os
 import shutil
+import sys
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property
@@ -75,7 +76,7 @@ def run(options: NodeAgentOptions, warn: Callable[[str], None]) -> dict[str, Any
     if changed and not options.check_mode:
         with locked(state_dir, "module node_agent"):
             install(state_dir, options.agent, options.agent_sha256)
-    return {"changed": changed, "path": agent_path(state_dir)}
+    return {"changed": changed, "path": agent_path(state_dir), "python": sys.executable}
 
 
 def _absent(state_dir: StateDir, check_mode: bool, warn: Callable[[str], None]) -> dict[str, Any]:

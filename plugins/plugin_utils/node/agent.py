@@ -11,6 +11,7 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import AGENT_OUTDATED
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import AGENT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive import agent_archive
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
 
 
@@ -27,11 +28,11 @@ def send_agent(action: Any, arguments: dict[str, Any]) -> dict[str, str]:
 
 def execute_module(action: Any, arguments: dict[str, Any], variables: dict[str, Any] | None) -> dict[str, Any]:
     """Run the module of a task. If the node's agent could not read what it stores, upgrade the agent first."""
-    result: dict[str, Any] = action._execute_module(module_args=dict(arguments), task_vars=variables)
+    result = run_on_node(action, None, arguments, variables)
     if result.get(AGENT_OUTDATED):
-        result = action._execute_module(
-            module_name="metal.nodenet.node_agent", task_vars=variables,
-            module_args={"state_dir": remote_state_dir(arguments).path, **send_agent(action, arguments)})
+        result = run_on_node(action, "metal.nodenet.node_agent",
+                             {"state_dir": remote_state_dir(arguments).path, **send_agent(action, arguments)},
+                             variables)
         if not result.get("failed"):
-            result = {**action._execute_module(module_args=dict(arguments), task_vars=variables), "changed": True}
+            result = {**run_on_node(action, None, arguments, variables), "changed": True}
     return result

@@ -17,7 +17,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats impor
 
 _SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), os.pardir, os.pardir, "module_utils")
 _PACKAGES = ("ansible_collections", "metal", "nodenet", "plugins")
-_MAIN = b"""import sys
+#: Operators start the agent with ``python3``, which may be older than the Python of the modules and units.
+_MAIN = b"""import os
+import sys
+
+if sys.version_info < (3, 9):
+    for minor in range(20, 8, -1):
+        for folder in os.get_exec_path() + ["/usr/local/bin"]:
+            python = os.path.join(folder, "python3.%d" % minor)
+            if os.path.isabs(python) and os.access(python, os.X_OK):
+                os.execv(python, [python] + sys.argv)
+    sys.exit("The node agent needs Python 3.9 or newer, but %s is %s" % (sys.executable, sys.version.split()[0]))
 
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.cli import main

@@ -1,9 +1,19 @@
 ---
 # The rules stay on the node, and the node agent too: the role persistence may use it.
 - name: Check whether the unit is installed
-  ansible.builtin.stat:
-    path: "{{ follow_unit_dir }}/nodenet-follow.service"
-  register: follow_unit
+  block:
+    - name: Check whether the unit is installed
+      ansible.builtin.stat:
+        path: "{{ follow_unit_dir }}/nodenet-follow.service"
+      register: follow_unit
+  rescue:
+    - name: Use a newer Python, if the interpreter is too old
+      ansible.builtin.import_tasks: ../../node/tasks/newer_python.yml
+
+    - name: Check again whether the unit is installed
+      ansible.builtin.stat:
+        path: "{{ follow_unit_dir }}/nodenet-follow.service"
+      register: follow_unit
 
 - name: Stop and disable the program
   ansible.builtin.systemd_service:

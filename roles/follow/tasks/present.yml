@@ -2,10 +2,8 @@
 - name: Check options and credentials
   ansible.builtin.import_tasks: check.yml
 
-- name: Detect the Python interpreter and the service manager
-  ansible.builtin.setup:
-    gather_subset: ["!all", "!min", python, service_mgr]
-  when: ansible_facts.service_mgr is not defined or ansible_facts.python is not defined
+- name: Detect the service manager
+  ansible.builtin.import_tasks: ../../persistence/tasks/gather_facts.yml
 
 - name: Install the node agent
   metal.nodenet.node_agent:
@@ -40,7 +38,7 @@
 
 - name: Write the configuration
   ansible.builtin.copy:
-    content: "{{ follow_checked.configuration | ansible.builtin.to_nice_json }}\n"
+    content: "{{ follow_checked.configuration | to_nice_json }}\n"
     dest: "{{ follow_directory }}/configuration.json"
     owner: root
     group: root

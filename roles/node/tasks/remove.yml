@@ -1,6 +1,9 @@
 ---
 # Removes units and files without looking at node_persistence and node_prerequisites: these variables may have had other
 # values when the role was applied.
+- name: Check the version of ansible-core
+  ansible.builtin.import_tasks: check_ansible.yml
+
 - name: Stop healing, which would restore the removed rules
   ansible.builtin.import_role:
     name: metal.nodenet.persistence

@@ -6,6 +6,7 @@
   vars:
     nodenet_task_options:
       state_dir: persistence_state_dir
+  register: persistence_new_agent
 
 - name: Install or remove the systemd units
   ansible.builtin.import_tasks: units.yml

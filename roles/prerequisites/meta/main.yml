@@ -5,7 +5,7 @@ galaxy_info:
   author: The metal.nodenet authors
   description: Install the packages, kernel module and sysctls that service and pod NAT needs
   license: GPL-3.0-or-later
-  min_ansible_version: "2.19"
+  min_ansible_version: "2.18"
   platforms:
     - name: Debian
       versions: [all]

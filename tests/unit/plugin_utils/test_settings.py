@@ -8,7 +8,7 @@ from __future__ import annotations
 import pytest
 import yaml
 from ansible.errors import AnsibleActionFail
-from ansible.template import Templar, trust_as_template
+from ansible.template import Templar
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import (
     snapshot_options,
     task_options,
 )
+from support.ansible_versions import trust_as_template
 from support.fleet import TOP
 
 KUBE, MASQ = "kube_nat_chains", "calico_masq"
@@ -36,7 +37,7 @@ NODE = {**ROLE, **defaults("node"), **defaults("kube_nat", "node"), **defaults("
 
 def variables(values, extra=()):
     values = {name: trust_as_template(value) if isinstance(value, str) else value for name, value in values.items()}
-    return Variables(values, Templar(variables=values), extra)
+    return Variables(values, Templar(None, variables=values), extra)
 
 
 def options(module, task=NODE, arguments=None, extra=(), **values):
@@ -104,7 +105,7 @@ def test_an_undefined_variable_is_named(warnings):
     with pytest.raises(AnsibleActionFail, match="kube_nat_state: 'absent' is undefined"):
         options(KUBE, kube_nat_state="{{ absent }}")
     # The cluster file must not replace inline data with a mistake.
-    with pytest.raises(AnsibleActionFail, match="kube_nat_services: 'absent' is undefined"):
+    with pytest.raises(AnsibleActionFail, match="kube_nat_services: .*'absent' is undefined"):
         options(KUBE, kube_nat_services="{{ own }}", own=[{"spec": trust_as_template("{{ absent }}")}])
 
 
@@ -151,7 +152,7 @@ def test_a_message_names_the_variable(module, task, message, expected):
 
 
 def test_the_snapshot_of_saved_files_accepts_any_cluster_unless_a_variable_forbids_it():
-    task = yaml.safe_load((TOP / "playbooks/tasks/read_cluster.yml").read_text())[0]
+    task = yaml.safe_load((TOP / "playbooks/tasks/read_cluster.yml").read_text())[1]
     snapshot = snapshot_options(variables({"fleet_source": {"file": ["/c"]}, "fleet_dir": "/d", "fleet_of_saves": True,
                                            "nodenet_allow_empty": False, **task["vars"]}))
     assert [snapshot.values[name] for name in ("dest", "allow_empty", "max_service_loss_percent")] == [

@@ -1,0 +1,25 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Action plugin of ``packet_trace`` and, through ``meta/runtime.yml``, of the other modules that send no files."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible.plugins.action.normal import ActionModule as NormalAction
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
+
+
+class ActionModule(NormalAction):
+    """Run the module with a Python that is new enough."""
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Run the task on one host and return the module's result."""
+        if self._task.async_val:
+            # The result of a job comes too late to try another Python.
+            return dict(super().run(tmp, task_vars))
+        try:
+            return run_on_node(self, None, self._task.args, task_vars)
+        finally:
+            self._remove_tmp_path(self._connection._shell.tmpdir)
