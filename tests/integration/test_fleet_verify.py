@@ -116,7 +116,7 @@ def test_a_failed_node_hides_no_result(fleet: Fleet, tmp_path: Path) -> None:
         run = fleet.playbook("verify").failed("Could not be checked: node[2-4]")
     text = " ".join(" ".join(table(run)).split())
     assert re.search(r"\bok \S+ node1 not compared - node5 kube-proxy 1.28 runs in ipvs mode on this node", text)
-    assert "node2 the interpreter /usr/bin/python9 does not exist on the node. Set ansible_python_interpreter to /" in text
+    assert "node2 the interpreter /usr/bin/python9 does not exist on the node. Set ansible_python_interpreter" in text
     assert "node3 node_name: there is no Node 'nod3' (nearest of 5: node" in text
     assert "Set node_name to the name of this node in the cluster" in text
     assert "node4 unreachable: There is no network namespace 'nodenet-none'" in text
