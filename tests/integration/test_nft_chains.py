@@ -38,7 +38,7 @@ def test_texts_are_those_of_nft(nft_node, values):
 
     def compare():
         listed = parse_table(Nft().list_table(family, "t"))
-        assert texts(read_chains(family, "t", [*listed.chains, "missing"])) == texts(listed)
+        assert texts(read_chains(family, "t", [*listed.chains, "missing"], Nft().list_table)) == texts(listed)
 
     nft_node.run_inside(compare)
 

@@ -43,28 +43,6 @@ def running(name: str, one: Node, folder: Path, environment: Mapping[str, str] |
 
 
 @contextmanager
-def running_in_container(name: str, one: Node, folder: Path, replaced: Path, replacement: Path,
-                         without: str = "") -> Iterator[None]:
-    """Run a process called ``name`` with its own processes and mounts, and one directory replaced by another.
-
-    ``without``: a capability that it does not have, such as ``sys_admin``.
-    """
-    program = folder / name
-    shutil.copy(shutil.which("sleep") or "", program)
-    restrict = f"setpriv --bounding-set=-{without} " if without else ""
-    script = f"mount --bind {replacement} {replaced} && exec {restrict}{program} 600"
-    process = subprocess.Popen(["ip", "netns", "exec", one.name, "unshare", "--mount", "--pid", "--fork",
-                                "--kill-child", "--mount-proc", "sh", "-c", script])
-    try:
-        children = Path(f"/proc/{process.pid}/task/{process.pid}/children")
-        _wait_for(name, lambda: children.read_text().split())
-        yield
-    finally:
-        process.kill()
-        process.wait()
-
-
-@contextmanager
 def kube_proxy(one: Node, folder: Path, pages: Mapping[str, str], address: str = "127.0.0.1:10249",
                arguments: Sequence[str] = ()) -> Iterator[None]:
     """Run a process called kube-proxy that serves these pages over HTTP. ``arguments``: its command line."""

@@ -80,7 +80,7 @@ class TraceOptions(OptionTable):
 def trace_packet(params: Mapping[str, Any]) -> dict[str, Any]:
     """Return the module's result. Raises ``NetfilterError`` and ``ValueError``."""
     options = TraceOptions.from_some(params)
-    return _trace(SavedState(options.saves) if options.saves else KernelState(), options)
+    return _trace(SavedState(options.saves) if options.saves else KernelState(read_only=True), options)
 
 
 def trace_state(node: NodeState, params: Mapping[str, Any]) -> dict[str, Any]:

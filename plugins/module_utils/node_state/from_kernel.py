@@ -6,17 +6,12 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
     IptablesTools,
     backends_to_read,
     find_tools,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.container_tools import (
-    ContainerTools,
-    find_container_tools,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import current_generation
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
@@ -25,15 +20,23 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft
     chains_and_sets,
     tables_of_newer_nft,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import process_in_container
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
+    EMBEDDING_PROGRAMS,
+    FELIX_PROGRAMS,
+    PROXY_PROGRAMS,
+    OtherProgram,
+    running_programs,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.host import PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 
-#: A program that usually runs in a container, with iptables tools that print its rules as it writes them.
-_PROXY = "kube-proxy"
+if TYPE_CHECKING:
+    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.borrowed_tools import BorrowedTools
+
 #: The name of a chain that no table has.
 _NO_CHAIN = "nodenet-none"
 
@@ -44,7 +47,7 @@ class KernelState(NodeState):
     is_live = True
 
     def __init__(self, lock_timeout: int = 10, read_only: bool = False) -> None:
-        """``read_only``: nothing will be written, so the tools in kube-proxy's container may read the rules."""
+        """``read_only``: nothing will be written, so the commands of kube-proxy and Felix may read the node."""
         super().__init__()
         self._lock_timeout, self._read_only = lock_timeout, read_only
         self._assumed: dict[str, list[str]] = {}
@@ -73,9 +76,13 @@ class KernelState(NodeState):
             if tables_of_newer_nft():
                 self.table(family, name)
             else:
-                Nft().list_table(NFT_FAMILIES[family], name, _NO_CHAIN)
+                self.run_nft_list(NFT_FAMILIES[family], name, _NO_CHAIN)
 
         self._once(("check", family, name), check)
+
+    def run_nft_list(self, family: str, name: str, chain: str = "") -> str | None:
+        """Return the listing of a table or of one chain, as it is now; see ``Nft.list_table``."""
+        return (self._borrowed() if self._read_only else Nft()).list_table(family, name, chain)
 
     def names_in_table(self, family: str, name: str) -> list[str]:
         """Return the names of the chains and sets in an nftables table, without waiting for its rules."""
@@ -88,44 +95,43 @@ class KernelState(NodeState):
     def sets(self, names: Iterable[str], needed: bool = True) -> dict[str, CurrentSet]:
         """Return those of these ipsets that exist, with their references. Other sets are not read."""
         wanted = tuple(names)
-        return self._once(("sets", wanted), lambda: Ipset().read(wanted, needed))
+        return self._once(("sets", wanted), lambda: self._ipset().read(wanted, needed))
 
     def _load(self, part: Part[Any]) -> None:
-        if part.read and ((value := part.read(self)) is not None or part.unknown is None):
+        if part is PROGRAMS and self._read_only:
+            self.facts[part.key] = list(filter(_is_active, self._processes()))
+        elif part.read and ((value := part.read(self)) is not None or part.unknown is None):
             self.facts[part.key] = value
 
     def _read_sets(self) -> Mapping[str, CurrentSet]:
-        return Ipset().read_all()
+        return self._ipset().read_all()
 
     def _list_table(self, family: str, name: str) -> str | None:
         self.generation()
-        return Nft().list_table(family, name)
+        return self.run_nft_list(family, name)
 
     def _backends(self, tools: IptablesTools, requested: str) -> Sequence[str]:
         return self._assumed.get(tools.family) or backends_to_read(tools, requested)
 
     def _find_tools(self, family: str) -> IptablesTools:
-        """Return the tools of the node, or those in the container if the node's are missing or older."""
-        container = self._once("container", self._find_container)
-        try:
-            tools = find_tools(family, self._lock_timeout)
-        except BackendError:
-            if container is None:
-                raise
-            tools = IptablesTools(family, {}, container.backend)
-        known = tools.by_backend.get(container.backend) if container else None
-        if container is None or (known and known.version >= container.version):
-            return tools
-        tools.by_backend[container.backend] = container.tool(family)
-        note = (f"The rules were read with iptables-save {_text(container.version)} in the container of {_PROXY}, "
-                f"because this node has {_text(known.version) if known else 'none'}")
-        if note not in self.notes:
-            self.notes.append(note)
-        return tools
+        return (self._borrowed().iptables if self._read_only else find_tools)(family, self._lock_timeout)
 
-    def _find_container(self) -> ContainerTools | None:
-        return find_container_tools(process_in_container(self.programs((_PROXY,)))) if self._read_only else None
+    def _ipset(self) -> Ipset:
+        return self._borrowed().ipset() if self._read_only else Ipset()
+
+    def _processes(self) -> list[OtherProgram]:
+        return self._once("processes", lambda: running_programs((*PROXY_PROGRAMS, *FELIX_PROGRAMS)))
+
+    def _borrowed(self) -> BorrowedTools:
+        # A run that writes does not need this.
+        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.borrowed_tools import BorrowedTools
+        return self._once("borrowed", lambda: BorrowedTools(self._processes(), self.notes))
 
 
-def _text(version: Sequence[int]) -> str:
-    return ".".join(map(str, version))
+def _is_active(program: OtherProgram) -> bool:
+    """Return False for a program whose kube-proxy is disabled. A run that writes does not ask: it may start later."""
+    if program.name not in EMBEDDING_PROGRAMS:
+        return True
+    # Only k3s and MicroK8s need this.
+    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.embedded_proxy import runs_proxy
+    return runs_proxy(program.pid)

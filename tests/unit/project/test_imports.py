@@ -15,6 +15,7 @@ _PLUGINS = Path(__file__).parents[3] / "plugins"
 _PACKAGE = "ansible_collections.metal.nodenet.plugins."
 #: Only saved files and the state of a node for a diagnosis need these. No run that writes reads them.
 _ONLY_FOR_READING = ("module_utils.node_state.from_files", "module_utils.netfilter.saved.",
+                     "module_utils.netfilter.kernel.borrowed_tools", "module_utils.netfilter.kernel.embedded_proxy",
                      "module_utils.netfilter.kernel.listeners")
 #: The number of syntax nodes, to which the time to compile is proportional. If the audit needs more, look for code that
 #: a healthy node does not run, and check the result with tests/bench/verify.py before you raise this.

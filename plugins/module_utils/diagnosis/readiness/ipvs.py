@@ -25,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options i
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.topology import select_endpoints
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import split_key
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
     parse_address,
     parse_network,
@@ -52,10 +53,10 @@ TRAFFIC_POLICY = Code("traffic_policy", WARNING, "from IPVS mode: `internalTraff
 
 def forwarding_findings(folders: Sequence[str] = _SYSCTL_FOLDERS) -> Iterator[Finding]:
     """Yield a finding unless a file enables forwarding at each boot."""
-    files = {os.path.basename(path): path for folder in folders for path in glob.glob(f"{folder}/*.conf")}
+    files = {os.path.basename(path): folder for folder in folders for path in glob.glob(f"{node_path(folder)}/*.conf")}
     values = ["0"]
-    for _name, path in sorted(files.items()):
-        with suppress(OSError), open(path, encoding="utf-8", errors="replace") as file:
+    for name, folder in sorted(files.items()):
+        with suppress(OSError), open(node_path(f"{folder}/{name}"), encoding="utf-8", errors="replace") as file:
             values += _forwarding(file.read())
     if values[-1] == "0":
         yield IP_FORWARD.finding("After a reboot, the node may not forward packets, because kube-proxy sets "

@@ -24,10 +24,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import ToolError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import tables_of_newer_nft
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    PROXY_PROGRAMS,
-    process_in_container,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_sources import NODE, tool_sources
 
 NFT_CRASH = Code(
     "nft_crash", WARNING, "nft 1.1.2 or later has written a set, in any table, that crashes the nft 1.0.6 in "
@@ -38,13 +36,13 @@ NFT_CRASH = Code(
 def _check(switch: Switch) -> Iterator[Finding]:
     """Yield a finding for tables that crash the nft of kube-proxy, unless its container has one that reads them."""
     node = switch.node
-    tables, programs = tables_of_newer_nft(), node.programs(PROXY_PROGRAMS)
-    pid, running = process_in_container(programs), ask_proxy(node)
+    tables, running = tables_of_newer_nft(), ask_proxy(node)
     own = [one for one in tables if one.endswith(f" {TABLE}")]
-    with suppress(ToolError):
-        if tables and pid:
-            run_tool(["nsenter", f"--target={pid}", "--mount", "--", "nft", "--terse", "list", "sets"])
-            return
+    for source in tool_sources(node.programs(PROXY_PROGRAMS)) if tables else ():
+        with suppress(ToolError):
+            if source.name != NODE and (nft := source.find("nft")):
+                run_tool([nft, "--terse", "list", "sets"])
+                return
     text = "The nft 1.0.6 in kube-proxy's image crashes and writes no rule, because nft 1.1.2 or later has written "
     if own and not (running and running.mode == NFTABLES and last_sync(node)):
         yield NFT_CRASH.finding(f"{text}the table {TABLE}")._replace(

@@ -21,12 +21,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options i
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import tool_version
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import OLDEST_NFT
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_sources import tool_sources
 
 #: kube-proxy does not start in nftables mode on older kernels.
 _KERNEL = (5, 13)
-#: Older versions of nft cannot read the tables that kube-proxy writes.
-_NFT = (1, 0, 1)
 _number = re.compile(r"\d+").findall
 
 OLD_PROXY = Code("kube_proxy_version", WARNING,
@@ -45,7 +45,8 @@ def kernel_version(release: str = "") -> tuple[int, ...]:
 
 def nft_version() -> tuple[int, ...]:
     """Return the version of nft on this node; empty if it has none. kube-proxy has its own."""
-    path = find_tool("nft")
+    # In a pod, the only source is the node.
+    path = next((node.find("nft") for node in tool_sources(())), find_tool("nft"))
     return tool_version(path)[1] if path else ()
 
 
@@ -53,7 +54,7 @@ def old_versions(kernel: tuple[int, ...], nft: tuple[int, ...]) -> Iterator[Find
     """Yield findings for versions that are too old for nftables mode."""
     if kernel < _KERNEL:
         yield OLD_KERNEL.finding("kube-proxy does not start, because nftables mode needs Linux 5.13")
-    if nft and nft < _NFT:
+    if nft and nft < OLDEST_NFT:
         yield OLD_NFT.finding("nft on this node fails, because it cannot read the tables of kube-proxy")
 
 

@@ -35,8 +35,8 @@ _RETRY_DELAYS = (0.01, 0.05, 0.1, 0.2, 0.5, 1.0)
 class Ipset:
     """The ``ipset`` command of this node."""
 
-    def __init__(self) -> None:
-        self._path = find_tool("ipset")
+    def __init__(self, path: str = "") -> None:
+        self._path = path or find_tool("ipset")
 
     def read(self, names: Iterable[str], needed: bool = True) -> dict[str, CurrentSet]:
         """Return those of the named sets that exist. Raises ``ToolError``.

@@ -16,9 +16,9 @@ from typing import TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import NETLINK_ROUTE, attributes
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
 
-_NAMESPACES = ("/run/netns/*", "/run/docker/netns/*", "/proc/[0-9]*/ns/net")
-_CLONE_NEWNET = 0x40000000
+_NAMED_NAMESPACES = ("/run/netns/*", "/run/docker/netns/*")
 _RTM_NEWNSID, _RTM_GETNSID, _NLM_F_REQUEST, _NETNSA_NSID, _NETNSA_FD = 88, 90, 1, 1, 3
 #: The header of netlink with an empty ``rtgenmsg``, and an attribute with a number.
 _HEADER, _NUMBER = struct.Struct("=IHH12x"), struct.Struct("=HHi")
@@ -26,7 +26,10 @@ _Result = TypeVar("_Result")
 
 
 def run_in(namespace: int, action: Callable[[], _Result]) -> _Result:
-    """Return what an action returns in the network namespace with this file descriptor. Raises ``OSError``."""
+    """Return what an action returns in the namespace with this file descriptor. Raises ``OSError``.
+
+    For a PID namespace, only the processes that the action starts are in it.
+    """
     def enter_and_run() -> _Result:
         _enter(namespace)
         return action()
@@ -63,14 +66,15 @@ def in_pods(is_wanted: Callable[[str], bool], action: Callable[[int, list[str]],
 
 
 def _enter(namespace: int) -> None:
-    if ctypes.CDLL(None, use_errno=True).setns(namespace, _CLONE_NEWNET):
-        raise OSError(ctypes.get_errno(), f"a network namespace cannot be entered: {os.strerror(ctypes.get_errno())}")
+    if ctypes.CDLL(None, use_errno=True).setns(namespace, 0):
+        raise OSError(ctypes.get_errno(), f"a namespace cannot be entered: {os.strerror(ctypes.get_errno())}")
 
 
 def _namespaces() -> Iterator[int]:
     """Yield a file descriptor for each network namespace of the machine."""
     seen = set()
-    for path in (path for pattern in _NAMESPACES for path in glob.glob(pattern)):
+    patterns = [*map(node_path, _NAMED_NAMESPACES), "/proc/[0-9]*/ns/net"]
+    for path in (path for pattern in patterns for path in glob.glob(pattern)):
         try:
             with open(path, "rb") as file:
                 inode = os.fstat(file.fileno()).st_ino

@@ -41,18 +41,23 @@ _TYPE_EXPRESSIONS, _CONSTANT = (3, 4), struct.pack("=I", 4)
 _FAMILY_NAMES = {1: "inet", 2: "ip", 3: "arp", 5: "netdev", 7: "bridge", 10: "ip6"}
 _NFGENMSG = bytes(4)
 _NO_TABLE = "No such file or directory"
+#: The exit code of a program that lacks a library. Its message is the same as for a missing table.
+_NOT_LOADED = 127
+#: Older versions of nft cannot read the tables that kube-proxy writes.
+OLDEST_NFT = (1, 0, 1)
 
 
 class Nft:
     """The command ``nft``. Its methods raise ``BackendError`` if the node does not have it."""
 
-    def __init__(self) -> None:
+    def __init__(self, path: str = "") -> None:
+        self._given_path = path
         #: The number of transactions that this object has carried out.
         self.transactions = 0
 
     @cached_property
     def _path(self) -> str:
-        path = find_tool("nft")
+        path = self._given_path or find_tool("nft")
         if path is None:
             raise BackendError("no nft on this node: install the nftables package", missing=True)
         return path
@@ -66,7 +71,7 @@ class Nft:
         try:
             return run_tool([self._path, "list", *words]).stdout
         except ToolError as error:
-            if _NO_TABLE in error.stderr:
+            if _NO_TABLE in error.stderr and error.rc != _NOT_LOADED:
                 return None
             if error.rc is not None and error.rc < 0:
                 message = (f"{error}. Old versions of nft crash if a newer version has written a table. Install the "

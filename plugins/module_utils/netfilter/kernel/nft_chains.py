@@ -12,12 +12,11 @@ from __future__ import annotations
 import re
 import socket
 import struct
-from collections.abc import Collection, Mapping
+from collections.abc import Callable, Collection, Mapping
 from functools import cache
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import attribute, attributes
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import (
-    Nft,
     chain_attributes,
     is_dormant,
     rule_attributes,
@@ -40,10 +39,11 @@ _comment = re.compile(rb"\0(.)([ !#-~]*)\0", re.DOTALL).fullmatch
 _chain_name = re.compile(rb"([A-Za-z][\w-]*)\0+\Z").search
 
 
-def read_chains(family: str, table: str, names: Collection[str]) -> NftTable:
+def read_chains(family: str, table: str, names: Collection[str],
+                list_chain: Callable[[str, str, str], str | None]) -> NftTable:
     """Return a table with only those of these chains that exist. Raises ``NetfilterError``.
 
-    ``family``: ``ip`` or ``ip6``. Counters may lack their numbers.
+    ``family``: ``ip`` or ``ip6``. ``list_chain``: see ``Nft.list_table``. Counters may lack their numbers.
     """
     chains = {}
     for name, fields in chain_attributes(family, table).items():
@@ -51,7 +51,7 @@ def read_chains(family: str, table: str, names: Collection[str]) -> NftTable:
             rules = [_rule_text(family, rule) for rule in rule_attributes(family, table, name)]
             if all(rules):
                 chains[name] = NftChain(_declaration(fields), rules)
-            elif text := Nft().list_table(family, table, name):
+            elif text := list_chain(family, table, name):
                 chains.update(parse_table(text).chains)
     return NftTable({}, chains, (DORMANT,) if is_dormant(family, table) else ())
 

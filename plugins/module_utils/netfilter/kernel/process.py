@@ -13,6 +13,7 @@ import signal
 import subprocess
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from typing import IO, NoReturn
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
@@ -25,6 +26,13 @@ _MAX_STARTS = 10
 
 #: File descriptors that new processes inherit.
 _inherited: list[int] = []
+
+
+class BorrowedTool(str):
+    """The path of a command as another process sees it; see ``tool_sources.py``."""
+
+    #: Calls its argument with the further arguments of ``subprocess.run`` that this command needs.
+    launch: Callable[[Callable[..., subprocess.CompletedProcess[str]]], subprocess.CompletedProcess[str]]
 
 
 @contextlib.contextmanager
@@ -42,19 +50,20 @@ def inherited_by_tools(descriptor: int) -> Iterator[None]:
 
 def find_tool(name: str) -> str | None:
     """Return the path of a command, None if it is not installed."""
-    return shutil.which(name, path=_path())
+    return shutil.which(name, path=search_path())
 
 
 def run_tool(argv: Sequence[str], text: str | None = None) -> subprocess.CompletedProcess[str]:
     """Run a command with ``text`` as its standard input. Raises ``ToolError`` if it fails."""
     try:
         with _memory_file("input", text or "") as stdin, _memory_file("output") as stdout:
-            result = subprocess.run(argv, stdin=stdin, stdout=stdout, stderr=subprocess.PIPE, check=False,
-                                    env=dict(os.environ, LC_ALL="C", PATH=_path()), encoding="utf-8",
-                                    errors="surrogateescape", pass_fds=_inherited)
+            start = partial(subprocess.run, argv, stdin=stdin, stdout=stdout, stderr=subprocess.PIPE, check=False,
+                            encoding="utf-8", errors="surrogateescape")
+            result = (argv[0].launch(start) if isinstance(argv[0], BorrowedTool)
+                      else start(env=dict(os.environ, LC_ALL="C", PATH=search_path()), pass_fds=_inherited))
             stdout.seek(0)
             result.stdout = stdout.read().decode("utf-8", "surrogateescape")
-    except OSError as error:
+    except (OSError, RuntimeError, subprocess.SubprocessError) as error:
         raise ToolError(f"{argv[0]} could not be run: {error}", argv) from None
     if result.returncode != 0:
         stderr = result.stderr.strip()
@@ -84,7 +93,7 @@ def start_detached(argv: Sequence[str], log: str) -> None:
         with open(log, "ab", opener=lambda path, flags: os.open(path, flags, 0o600)) as output:
             # Nobody waits for the process. When this process ends, init becomes its parent.
             subprocess.Popen(argv, stdin=subprocess.DEVNULL, stdout=output, stderr=output, cwd="/",
-                             env=dict(os.environ, LC_ALL="C", PATH=_path()), start_new_session=True)
+                             env=dict(os.environ, LC_ALL="C", PATH=search_path()), start_new_session=True)
     except OSError as error:
         raise ToolError(f"{argv[0]} could not be started: {error}", argv) from None
 
@@ -140,6 +149,7 @@ def _run_in_child(action: Callable[[Callable[[str], None]], bool], pipe: int) ->
     os._exit(exit_code)
 
 
-def _path() -> str:
+def search_path() -> str:
+    """Return the directories in which this process looks for commands."""
     # Drop empty parts, which would stand for the current directory.
     return ":".join(filter(None, [*os.environ.get("PATH", "").split(":"), _SBIN]))

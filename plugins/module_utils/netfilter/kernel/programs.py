@@ -9,10 +9,13 @@ import os
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-#: kube-proxy, and programs that contain it.
-PROXY_PROGRAMS = ("kube-proxy", "kubelite", "k3s-server", "k3s-agent")
+#: Programs that contain kube-proxy, and also run while it is disabled. With a log file, k3s starts itself again, and
+#: then only its command line has its name.
+EMBEDDING_PROGRAMS = ("kubelite", "k3s-server", "k3s-agent", "k3s server", "k3s agent")
+PROXY_PROGRAMS = ("kube-proxy", *EMBEDDING_PROGRAMS)
 #: The commands that can be Felix. Since version 3.33, all of Calico is one program.
 FELIX_PROGRAMS = ("calico-node", "calico-felix", "calico component felix")
+_NODE_ROOT, _MOST_STEPS = "/proc/1/root", 256
 
 
 class OtherProgram(NamedTuple):
@@ -57,19 +60,34 @@ def newest_pid() -> int:
         return 0
 
 
-def process_in_container(programs: Sequence[OtherProgram]) -> str | None:
-    """Return the process id of a program in a privileged container in this network namespace, None if there is none.
+def is_in_pod() -> bool:
+    """Return whether this process has the network and sees the processes of a node, but has other files."""
+    try:
+        return _namespace("1", "net") == _namespace("self", "net") and not os.path.samefile(_NODE_ROOT, "/")
+    except OSError:
+        return False
 
-    Running a command of its container gives it no new privileges. Any pod in the network of the node can start a
-    process with such a name, but only a privileged one has the capabilities of this process.
+
+def node_path(path: str) -> str:
+    """Return the path at which this process finds a file of the node."""
+    return _NODE_ROOT + ((follow_links(_NODE_ROOT, path) or [path])[-1] or "/") if is_in_pod() else path
+
+
+def follow_links(root: str, path: str) -> list[str]:
+    """Return each path that the kernel passes on the way to a file, if ``root`` is the root directory.
+
+    The last one is that of the file itself. The root directory is an empty text. For a loop of links, there is none.
     """
-    own = _capabilities("self")
-    for program in programs:
-        pid = program.pid
-        if (_namespace(pid, "mnt") not in (None, _namespace("self", "mnt"))
-                and _namespace(pid, "user") == _namespace("self", "user") and _capabilities(pid) & own == own):
-            return pid
-    return None
+    steps, folder, waiting = [""], "", path.split("/")
+    while waiting and len(steps) < _MOST_STEPS:
+        steps.append(os.path.normpath(f"{folder}/{waiting.pop(0)}").rstrip("/"))
+        try:
+            target = os.readlink(root + (steps[-1] or "/."))
+        except OSError:
+            folder = steps[-1]
+        else:
+            folder, waiting = "" if target.startswith("/") else folder, [*target.split("/"), *waiting]
+    return [] if waiting else steps
 
 
 def _namespace(pid: str, kind: str) -> str | None:
@@ -77,15 +95,6 @@ def _namespace(pid: str, kind: str) -> str | None:
         return os.readlink(f"/proc/{pid}/ns/{kind}")
     except OSError:
         return None
-
-
-def _capabilities(pid: str) -> int:
-    """Return the effective capabilities of a process as a bit mask."""
-    try:
-        with open(f"/proc/{pid}/status", encoding="utf-8", errors="replace") as file:
-            return next((int(line.split()[1], 16) for line in file if line.startswith("CapEff:")), 0)
-    except OSError:
-        return 0
 
 
 def _program_name(pid: str, names: Sequence[str]) -> str | None:
@@ -99,9 +108,11 @@ def _program_name(pid: str, names: Sequence[str]) -> str | None:
     except OSError:
         return None
     known = command, path.rpartition("/")[2]
+    # k3s replaces its arguments with one text, such as "/usr/local/bin/k3s agent".
+    title = known[1].split()
     for name in names:
         program, *subcommands = name.split()
-        if program in known and all(word in arguments for word in subcommands):
+        if (program in known and all(word in arguments for word in subcommands)) or title == [program, *subcommands]:
             return name
     return None
 

@@ -101,7 +101,8 @@ class SharedTableDataplane(NamedTuple):
             return None
         with context.timer.phase("read"):
             table = read_chains(NFT_FAMILIES[family], self.table,
-                                {*part.chains, *part.owned_chains, *part.used_chains, *part.common_chains})
+                                {*part.chains, *part.owned_chains, *part.used_chains, *part.common_chains},
+                                node.run_nft_list)
         with context.timer.phase("plan"):
             plan = plan_part(table, part, f"{family} {self.table}")
         return None if plan else plan
