@@ -134,7 +134,7 @@ attributes:
 requirements:
   - Python 3.9 or later on the node, without additional packages
   - C(iptables) 1.8.7 or later on the node, with the nft or the legacy backend. Check mode without O(takeover) and
-    O(remember) can use the one in kube-proxy's container instead
+    O(remember) can use that of k3s, kube-proxy or Felix instead
   - root, or the capabilities C(NET_ADMIN) and C(NET_RAW)
 """
 

@@ -45,7 +45,7 @@ attributes:
     platforms: linux
 requirements:
   - Python 3.9 or later on the node, without additional packages
-  - C(iptables) 1.8.7 or later, on the node or in the container of kube-proxy
+  - C(iptables) 1.8.7 or later, on the node, in k3s, or in the container of kube-proxy or Felix
   - root, or the capabilities C(NET_ADMIN) and C(NET_RAW)
 notes:
   - Node ports on C(127.0.0.1) are not reported if kube-proxy has counted no packet to them since the node started. It

@@ -89,7 +89,8 @@ attributes:
     platforms: linux
 requirements:
   - Python 3.9 or later on the node, without additional packages
-  - root on the node, and C(iptables) 1.8.7 or later, or C(nft) in nftables mode, unless O(saves) is set
+  - root on the node, and C(iptables) 1.8.7 or later, or C(nft) in nftables mode, unless O(saves) is set. The commands
+    of k3s, kube-proxy or Felix are enough
 """
 
 EXAMPLES = r"""

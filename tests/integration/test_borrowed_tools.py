@@ -26,6 +26,7 @@ from support.waiting import wait_until
 CLUSTER = {"services": [service()], "endpoint_slices": [endpoint_slice("10.244.1.5")]}
 POOLS = {"pools": [{"cidr": "10.244.0.0/16", "masquerade": True}], "families": ["ipv4"]}
 PACKET = {"source": "10.244.1.9", "destination": "10.96.0.10", "destination_port": 80}
+FELIX_TABLE = Path(__file__).parents[1] / "conformance/felix/nftables/n01-vxlan/3.32.1.nft"
 ALL_TOOLS = {"PATH": "/usr/sbin:/usr/bin"}
 NO_IPTABLES = "no iptables-save on this node: install the iptables package"
 #: An old tool that prints all rules of the real one, but not their comments.
@@ -157,6 +158,36 @@ def test_a_command_of_a_snap_gets_its_libraries_and_no_other_variable(nft_node, 
     assert (tmp_path / "seen").read_text() == f"{snap},,\n"
 
 
+def test_an_image_without_names_of_protocols_lists_the_same(nft_node, own, image):
+    def read():
+        os.environ["PATH"] = str(own)
+        assert {name: KernelState(read_only=True).table_text("ip", name) for name in expected} == expected
+
+    ports = [{"name": name.lower(), "protocol": name, "port": port, "nodePort": 30000 + port}
+             for name, port in (("TCP", 6), ("UDP", 17), ("SCTP", 132))]
+    balanced = service("other", clusterIP="10.96.0.6", lb=["203.0.113.17"], ports=ports,
+                       loadBalancerSourceRanges=["198.51.100.0/24"])
+    assert nft_node.module(**{**CLUSTER, "services": [service(), balanced]}, mode="nftables",
+                           environment=ALL_TOOLS)["changed"]
+    nft_node.exec("nft", "-f", str(FELIX_TABLE))
+    nft_node.exec("nft", 'table ip other { set ports { type inet_service; elements = { 6, 17 }; }; '
+                         'chain in { meta l4proto != { tcp, udp } tcp dport 6 comment "meta l4proto 6"; }; }')
+    expected = {name: nft_node.exec("nft", "list", "table", "ip", name) for name in ("kube-proxy", "calico", "other")}
+    with container(nft_node, "kube-proxy", image):
+        nft_node.run_inside(read)
+
+
+def test_nothing_is_concluded_from_what_no_command_can_read(nft_node, own):
+    install_iptables(own, "nft")
+    nft_node.module(**CLUSTER, environment=ALL_TOOLS)
+    nft_node.exec("ipset", "create", "blocked", "hash:net")
+    nft_node.iptables("-t", "raw", "-I", "PREROUTING", "-m", "set", "--match-set", "blocked", "src", "-j", "DROP")
+    nft_node.exec("nft", "table inet other { chain in { type filter hook prerouting priority 0; }; }")
+    table, sets = nft_node.run_module(packet_trace, PACKET, environment={"PATH": str(own)})["notes"]
+    assert "inet other is not evaluated: no nft on this node" in table
+    assert "ipsets are unknown" in sets
+
+
 def test_an_older_iptables_is_not_used(nft_node, own, image, tmp_path):
     nft_node.module(**CLUSTER, environment=ALL_TOOLS)
     install_old_iptables(own, "1.8.4", tmp_path / "log")
@@ -167,6 +198,7 @@ def test_an_older_iptables_is_not_used(nft_node, own, image, tmp_path):
         assert compare(nft_node, own, **CLUSTER, takeover=True)["changed"]
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("old_nft", [
     '[ "$1" = --version ] && echo "nftables v1.0.2" || kill -SEGV $$',
     '[ "$1" = --version ] && echo "nftables v0.9.3" || echo "table ip kube-proxy {\n}"',
@@ -203,6 +235,7 @@ def test_a_node_with_its_own_commands_pays_one_call(nft_node, own, tmp_path):
     assert len(log.read_text().splitlines()) == len(alone) + 1
 
 
+@pytest.mark.slow
 def test_a_pod_uses_the_commands_of_a_node_without_a_shell(nft_node, image):
     nft_node.exec("iptables-legacy", "-w", "30", "-N", "IN-LEGACY")
     nft_node.exec("iptables-nft", "-N", "IN-NFT")

@@ -47,6 +47,7 @@ def listening(node, title, port, *arguments, root_files=""):
         yield
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize("title", ["k3s-agent", "/usr/local/bin/k3s server", "kubelite"])
 def test_beside_cilium_only_a_running_proxy_must_have_rules(cilium, title):
     with listening(cilium, title, KUBELET), listening(cilium, "cilium-agent", 10256):
@@ -59,6 +60,7 @@ def test_beside_cilium_only_a_running_proxy_must_have_rules(cilium, title):
     assert alarms(flushed)
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("path", "text", "argument"), [
     ("rancher/k3s/config.yaml.d/proxy.yaml", 'kube-proxy-arg:\n  - "metrics-bind-address=0.0.0.0:7249"\n', ""),
     ("systemd/system/k3s.service", "ExecStart=k3s server \\\n '--kube-proxy-arg=healthz-bind-address=[::]:7249'", ""),

@@ -31,13 +31,12 @@ def install_iptables(folder, default, backends=("nft", "legacy")):
 
 
 def distroless(root, *commands, iptables=""):
-    """Create a root directory without a shell. ``iptables``: the default backend, if it has these commands."""
+    """Create a root directory without a shell and /etc/protocols. ``iptables``: the default backend, if any."""
     for path in _libraries():
         (root / path[1:]).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(path, root / path[1:])
     for name in ("proc", "etc", "run", "usr/sbin", "opt"):
         (root / name).mkdir(parents=True, exist_ok=True)
-    shutil.copy("/etc/protocols", root / "etc")
     for name in commands:
         # As with Debian's alternatives, the link is right only inside of this root directory.
         shutil.copy(shutil.which(name), root / "opt")

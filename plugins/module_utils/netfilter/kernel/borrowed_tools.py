@@ -38,6 +38,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.too
     tool_sources,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.protocol_names import with_protocol_names
 
 _TABLES = ("raw", "mangle", "nat", "filter")
 
@@ -118,7 +119,7 @@ class BorrowedTools:
             if source:
                 self._note(f"The tables were read with the nft {source.place}",
                            "one that cannot read them" if find_tool("nft") else "")
-            return text
+            return with_protocol_names(text) if source and text else text
         if errors:
             raise errors[0]
         return Nft().list_table(family, name, chain)
