@@ -181,6 +181,7 @@ options:
     description:
       - Whether IPv4 loopback addresses accept connections to node ports. With O(layout=1.24) and O(layout=1.25) they
         always do.
+      - It has no effect in nftables mode. There, only a running kube-proxy can serve node ports on loopback addresses.
       - Detected by default, otherwise V(true).
     type: bool
   tcp_be_liberal:

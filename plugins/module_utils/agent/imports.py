@@ -17,6 +17,7 @@ import ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes
 import ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript
 import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_edits
 import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff
+import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.plan
 import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply
 import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.dataplane
 import ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows

@@ -78,7 +78,7 @@ def _run(module: ModuleDefinition[ModuleOptions], found: Detection[ModuleOptions
         guard.begin_write(state_dir, options.guard, module.name)
 
     cache, cached = None, None
-    if module.facts is not None and is_cacheable(state_dir, configuration):
+    if module.facts is not None and found.newer is None and is_cacheable(state_dir, configuration):
         cache = ResultCache(state_dir, configuration, module.facts(found.params, context.node))
         # A configuration that is not stored yet needs markers, and an interrupted run has left stale flows.
         stored = not options.remember or last_applied.is_stored(state_dir, configuration, options.guard is not None)

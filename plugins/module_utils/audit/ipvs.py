@@ -11,6 +11,7 @@ from __future__ import annotations
 import hashlib
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from itertools import groupby
@@ -55,6 +56,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.found import Additions
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.iptables import state_with_additions
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import summarize_kinds
@@ -85,6 +88,7 @@ def compare_ipvs(params: ProxyParams, cluster: Cluster, context: RunContext,
                for one, text in server.real_servers.items() if text == ACTIVE}
     options = replace(options_for(params, cluster, context), is_programmed=lambda *endpoint: endpoint[2] in targets)
     states = [[read_cluster(objects, cluster.version) for objects in one] for one in recent]
+    additions = Additions(context.newer) if context.newer else None
     found = {IPV4: list(_sysctl_differences(node, params.strict_arp)), IPV6: []}
     for family in (one.family for one in context.tools()):
         render = partial(desired_lines, options, family, params.scheduler, warnings)
@@ -97,7 +101,10 @@ def compare_ipvs(params: ProxyParams, cluster: Cluster, context: RunContext,
         # kube-proxy skips a family that it cannot serve.
         if required or family == IPV4 or "KUBE-IPVS-FILTER" in tables.get("filter", Table({}, {})).chains:
             found[family] += _line_differences(node, family, tables, required, allowed, params.exclude_cidrs, warnings)
-            found[family] += _rule_differences(options, family, tables, required, allowed)
+            found[family] += _rule_differences(options, family, tables, required, allowed, additions)
+    if additions:
+        found = {family: _without_additions(lines, node, additions) for family, lines in found.items()}
+        warnings += additions.notes()
     warnings += cluster.warnings
     return _result(sorted({*found[IPV4], *found[IPV6]}), params, context), found
 
@@ -171,7 +178,7 @@ def _place(line: str) -> str:
 
 
 def _rule_differences(options: ProxyOptions, family: str, tables: Tables, required: Mapping[str, str],
-                      allowed: Mapping[str, str]) -> Iterator[Difference]:
+                      allowed: Mapping[str, str], additions: Additions | None) -> Iterator[Difference]:
     def users(lines: Mapping[str, str]) -> dict[str, set[str]]:
         by_set: dict[str, set[str]] = {}
         for line, owner in lines.items():
@@ -184,6 +191,8 @@ def _rule_differences(options: ProxyOptions, family: str, tables: Tables, requir
             for rule in rules for name in re.findall(r"--match-set (\S+)", rule)}
     filled = services.keys() | (users(allowed).keys() & used)
     desired = ipvs_chains(options, family, [name for name in IPVS_SETS if ipvs_set(name, family) in filled])
+    if additions:
+        desired = state_with_additions(desired, tables, additions)
     for plan in plan_family(tables, desired).tables:
         changes = [*((one.chain.name, one.before or (), one.chain.rules) for one in plan.writes),
                    *((one.parent, one.before, one.after) for one in plan.edits)]
@@ -198,6 +207,17 @@ def _rule_differences(options: ProxyOptions, family: str, tables: Tables, requir
                 owners = [one for name in re.findall(r"--match-set (\S+)", rule) for one in services.get(name, ())]
                 yield from (Difference(owner, "", f"{head} -A {chain} {rule}") for owner in owners or [
                     chain if chain.startswith("KUBE-") else f"{chain}->{target_of(rule)}"])
+
+
+def _without_additions(lines: Sequence[Difference], node: NodeState, additions: Additions) -> list[Difference]:
+    """Record the unknown sets, and the unknown rules in the chain that is compared as lines. Return the other lines."""
+    # The comparison has warned about sets that cannot be read.
+    with suppress(BackendError):
+        additions.others.update((f"set {name}", None) for name in node.all_sets()
+                                if additions.version.is_unknown_name(name))
+    prefix = f"-A {OUT_FILTER} "
+    return [line for line in lines if not (line.removed.startswith(prefix) and additions.unknown_rules(
+        OUT_FILTER, [line.removed[len(prefix):]], (), str.__eq__))]
 
 
 def _sysctl_differences(node: NodeState, strict_arp: bool) -> Iterator[Difference]:

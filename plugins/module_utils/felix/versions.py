@@ -109,6 +109,12 @@ def supported_version(text: str) -> str | None:
     return NEWEST if release > (3, _NEWEST_MINOR) else f"3.{found[2]}{found[3] or ''}"
 
 
+def minor_release(text: str) -> tuple[int, int]:
+    """Return the first two numbers of any version, such as ``v3.40.1``; zeros if the text has none."""
+    match = _any_version(text)
+    return (int(match[1]), int(match[2])) if match else (0, 0)
+
+
 def is_at_least(text: str, first: str) -> bool:
     """Return whether a version is the minor version ``first`` or a later one. Raises ``ValueError``."""
     return _release(text)[0] >= _release(first)[0]

@@ -58,6 +58,8 @@ class ProxyParams(ModuleOptions):
     scheduler: str = "rr"
     strict_arp: bool = False
     exclude_cidrs: Sequence[str] = ()
+    #: The feature gate for node ports on localhost in nftables mode. None: it stays as the node's tables have it.
+    localhost_gate: bool | None = None
 
     @classmethod
     def module_arguments(cls) -> dict[str, Any]:

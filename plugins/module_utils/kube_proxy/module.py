@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import detect
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.localhost import is_gate_on
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import endpoint_chain
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import absent_state
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
@@ -116,7 +117,8 @@ def health_check_addresses(params: ProxyParams, cluster: Cluster, context: RunCo
 def facts(params: ProxyParams, node: NodeState) -> object:
     """Return what the result of a run depends on besides parameters and rules. Does not read the cluster."""
     return [_node_addresses(params.node_addresses, node), _tcp_be_liberal(params.tcp_be_liberal, node),
-            node.hostname(), other_proxies(node), replaced_mode(mode_named(params.mode), node) is not None]
+            node.hostname(), other_proxies(node), replaced_mode(mode_named(params.mode), node) is not None,
+            params.localhost_gate]
 
 
 def review(found: Detection[ProxyParams], context: RunContext, plans: Sequence[DataplanePlan]) -> dict[str, Any]:
@@ -210,6 +212,7 @@ def options_for(params: ProxyParams, cluster: Cluster, context: RunContext) -> P
         local_addresses=_node_addresses(params.node_addresses, context.node),
         nodeport_addresses=params.nodeport_addresses,
         localhost_nodeports=params.localhost_nodeports,
+        localhost_gate=cluster.version.nftables_localhost_gate is not None and is_gate_on(params, context),
         detect_local=detect_local["mode"],
         cidrs=cidrs,
         interface=detect_local["interface"] or "",

@@ -58,6 +58,8 @@ class ProxyOptions:
     #: CIDRs of local addresses that accept node ports, and the word ``primary``; empty for all addresses.
     nodeport_addresses: Sequence[str] = ()
     localhost_nodeports: bool = True
+    #: The feature gate for node ports on loopback addresses in nftables mode is on.
+    localhost_gate: bool = False
     #: How to recognise traffic from pods: a mode of the option ``detect_local``. Empty: not at all.
     detect_local: str = ""
     #: Pod CIDRs for the CIDR modes. The first one of each family counts. Empty strings are ignored.
@@ -139,6 +141,17 @@ class ProxyOptions:
             return not networks or any(network.contains(localhost) for network in networks)
         lowest = Address(IPV4, "127.0.0.0")
         return not networks or any(network.text.startswith("127.") or network.contains(lowest) for network in networks)
+
+    def listens_on_localhost(self, family: str) -> bool:
+        """Return whether kube-proxy in nftables mode listens on TCP node ports at 127.0.0.1 or ::1.
+
+        That needs a network of only loopback addresses. One of all addresses is not sufficient.
+        """
+        localhost = Address(family, _LOOPBACK[family])
+        return self.localhost_gate and any(
+            network.family == family and is_loopback(parse_address(network.text.partition("/")[0]))
+            and (network.contains(localhost) or not self.version.localhost_nodeports_need_127_0_0_1)
+            for network in self._accepting_networks())
 
     def node_ip(self, family: str) -> str:
         """Return the node's IP that kube-proxy compares with the source ranges of load balancers."""

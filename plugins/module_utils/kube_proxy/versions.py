@@ -18,6 +18,8 @@ from dataclasses import dataclass, replace
 
 _HEADLESS_LABEL = "service.kubernetes.io/headless"
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
+#: The feature gate for node ports on loopback addresses in nftables mode.
+LOCALHOST_GATE = "KubeProxyNFTablesLocalhostNodePorts"
 _HINTS_ANNOTATION = "service.kubernetes.io/topology-aware-hints"
 
 
@@ -83,6 +85,8 @@ class ProxyVersion:
     #: nftables mode checks for missing endpoints at priority -110, in the hook output thus before DNAT. Without this,
     #: at priority 0. Two base chains also have other names.
     nftables_early_filters: bool
+    #: The default of the feature gate ``LOCALHOST_GATE``. None if the version does not have it.
+    nftables_localhost_gate: bool | None
 
     @property
     def minor(self) -> str:
@@ -129,6 +133,7 @@ _V1_24 = ProxyVersion(
     nftables_masquerades_by_port=True,
     nftables_single_dnat=False,
     nftables_early_filters=True,
+    nftables_localhost_gate=None,
 )
 
 _V1_25 = replace(_V1_24, name="1.25", uses_mark_drop=False)
@@ -172,9 +177,10 @@ _V1_36 = replace(
     nftables_hairpin_set=True,
 )
 
-_V1_37 = replace(_V1_36, name="1.37", nodeport_addresses_combined=True, nftables_single_dnat=True)
+_V1_37 = replace(_V1_36, name="1.37", nodeport_addresses_combined=True, nftables_single_dnat=True,
+                 nftables_localhost_gate=False)
 
-_V1_38 = replace(_V1_37, name="1.38", localhost_nodeports_need_127_0_0_1=True)
+_V1_38 = replace(_V1_37, name="1.38", localhost_nodeports_need_127_0_0_1=True, nftables_localhost_gate=True)
 
 #: Versions by name, the oldest first.
 PROXY_VERSIONS: dict[str, ProxyVersion] = {version.name: version for version in (

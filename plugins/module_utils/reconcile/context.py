@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.newer import NewerVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
 
@@ -53,6 +54,8 @@ class RunContext:
         self.with_traffic = True
         #: All warnings of the run, also after it has failed. Those of detection and dataplane are added at its end.
         self.warnings: list[Message] = []
+        #: See ``Detection.newer``.
+        self.newer: NewerVersion | None = None
         self._rules: list[CurrentRules] | None = None
 
     def families(self, absent: bool = False) -> list[str]:

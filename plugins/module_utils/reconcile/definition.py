@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.p
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.newer import NewerVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 
 #: The class with the options of one module.
@@ -49,6 +50,8 @@ class Detection(Generic[Params_co]):
     explicit: Collection[str] = ()
     #: The options that a running program has told. They are inherited, even if they were explicit earlier.
     adopted: Collection[str] = ()
+    #: Set if the node's rules are those of a version that may write more than we know.
+    newer: NewerVersion | None = None
 
 
 @dataclass(frozen=True)

@@ -39,6 +39,7 @@ def result_of_run(found: Detection[ModuleOptions], context: RunContext,
 
     If there is nothing to compare, a run that may write raises ``NetfilterError``.
     """
+    context.newer = found.newer
     try:
         if not found.not_compared:
             result = carry_out()._replace(detected=found.detected)

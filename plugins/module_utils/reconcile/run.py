@@ -32,7 +32,14 @@ def run(context: RunContext, build: Callable[[], Dataplane],
             return RunResult(rendered=dataplane.render(options.families or FAMILIES))
         if options.state == "gathered":
             return RunResult(gathered=dataplane.gather(context), timings=context.timer.timings)
-        plan = dataplane.plan(context)
+        if context.newer and options.state == "present":
+            # A node compiles each import in each run, and few need this one.
+            from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.plan import (
+                plan_with_additions,
+            )
+            plan = plan_with_additions(dataplane, context, context.newer)
+        else:
+            plan = dataplane.plan(context)
         removal = None if dataplane.replaces is None else dataplane.replaces.removal(context)
         result = reconcile(Replacement(plan, removal, context) if removal else plan, dataplane.other_programs, context,
                            before_write)

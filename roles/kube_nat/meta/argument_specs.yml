@@ -130,6 +130,8 @@ argument_specs:
         description:
           - Whether IPv4 loopback addresses accept connections to node ports. With
             O(kube_nat_layout=1.24) and O(kube_nat_layout=1.25) they always do.
+          - It has no effect in nftables mode. There, only a running kube-proxy
+            can serve node ports on loopback addresses.
           - Detected by default, otherwise V(true).
         type: bool
       kube_nat_masquerade_all:

@@ -4,7 +4,8 @@
 """Finds node ports that answer on fewer addresses in nftables mode.
 
 Without ``nodeport_addresses``, all addresses of a node accept them in iptables mode, and only its primary addresses in
-nftables mode. On loopback addresses, they answer only in iptables mode.
+nftables mode. On loopback addresses, rules serve them only in iptables mode. In nftables mode, kube-proxy can listen
+there for TCP.
 """
 
 from __future__ import annotations
@@ -43,9 +44,11 @@ NODE_PORT_ADDRESS = Code(
     "ports, so virtual IPs stop", "Set nodePortAddresses in the configuration of kube-proxy: to [0.0.0.0/0, '::/0'] if "
     "clients use other addresses, otherwise to [primary]")
 LOCALHOST_NODE_PORT = Code(
-    "localhost_node_port", WARNING, "from iptables mode: node ports stop answering on `127.0.0.1`, except with the "
-    "feature gate `KubeProxyNFTablesLocalhostNodePorts` of 1.37", "Let clients on the node use its primary address or "
-    "the cluster IP. Then set iptables.localhostNodePorts: false in the configuration of kube-proxy")
+    "localhost_node_port", WARNING, "from iptables mode: node ports stop answering on `127.0.0.1`, unless "
+    "[kube-proxy listens there](compatibility.md#node-ports-on-localhost)", "Let clients on the node use its primary "
+    "address or the cluster IP. Then set iptables.localhostNodePorts: false in the configuration of kube-proxy")
+_LISTEN = ("Add localhost to nodePortAddresses in the configuration of kube-proxy, as in [primary, localhost]. Or let "
+           "clients on the node use its primary address or the cluster IP")
 
 
 def localhost_findings(ports: Sequence[ServicePort], options: ProxyOptions, family: str,
@@ -57,8 +60,16 @@ def localhost_findings(ports: Sequence[ServicePort], options: ProxyOptions, fami
     if family != IPV4 or accepted == 0 or not options.serves_localhost(IPV4):
         return
     for port in _with_node_port(ports):
-        yield at(LOCALHOST_NODE_PORT.finding(f"The node port no longer answers on {_LOOPBACK}"), port, port.node_port,
-                 [_LOOPBACK])
+        finding = LOCALHOST_NODE_PORT.finding(f"The node port no longer answers on {_LOOPBACK}")
+        if options.localhost_gate and port.key.protocol == "tcp":
+            if not options.listens_on_localhost(IPV4):
+                finding = finding._replace(fix=_LISTEN)
+            elif port.external_policy_local:
+                finding = finding._replace(evidence=f"The node port answers on {_LOOPBACK} only while this node has an "
+                                           "endpoint, because of externalTrafficPolicy: Local")
+            else:
+                continue
+        yield at(finding, port, port.node_port, [_LOOPBACK])
 
 
 def address_findings(ports: Sequence[ServicePort], options: ProxyOptions, family: str) -> Iterator[Finding]:

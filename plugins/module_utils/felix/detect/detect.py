@@ -25,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.datapla
     dataplane_with_rules,
     detect_dataplane,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.newer import with_newer_version
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import in_nftables, table_error
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import (
     LOCAL_SOURCES,
@@ -105,9 +106,11 @@ def detect(absent_rules: Callable[[str], ManagerRules], options: _Options, conte
             name for name, setting in found.items()
             if setting.source == "default" and (name == "enabled" or name not in earlier.explicit)])
     values = {name: setting.value for name, setting in found.items()}
-    return Detection(options.with_detected({"node_name": node_name, **values}),
-                     {name: setting._asdict() for name, setting in found.items()}, warnings, objects=objects,
-                     table=_table(options), explicit=explicit)
+    detection = Detection(options.with_detected({"node_name": node_name, **values}),
+                          {name: setting._asdict() for name, setting in found.items()}, warnings, objects=objects,
+                          table=_table(options), explicit=explicit)
+    return with_newer_version(detection, configuration.read("calicoversion").value or "", bool(felix),
+                              bool(earlier.params))
 
 
 def _table(options: CalicoOptions) -> str:
@@ -209,7 +212,7 @@ def _version(configuration: Configuration, warnings: list[str]) -> Setting:
         warnings.append(f"{source}: {short_repr(text)} is not a version of Calico that is known. The rules of {NEWEST} "
                         "are used. Set calico_version if that is wrong")
         return Setting(NEWEST, "default")
-    if not text.lstrip("v").startswith(version):
+    if not text.lstrip("v").startswith(version) and version != NEWEST:
         warnings.append(f"calico_version: Calico {short_repr(text)} is not supported. The rules of {version} are used")
     return Setting(version, source)
 

@@ -13,9 +13,11 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import PROXY_CONFIG_KEY
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import is_proxy_config
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.configuration import (
+    LOCALHOST_CIDRS,
+    gate_in_configuration,
     options_in_configuration,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import Source, supported_versions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import Source, source_with_version
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, PRIMARY
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
@@ -23,8 +25,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addr
     parse_network,
 )
 
-#: The name of the source.
-PROXY_CONFIG = "ConfigMap kube-proxy"
+#: The names of the sources.
+PROXY_CONFIG, NODE_OBJECT = "ConfigMap kube-proxy", "Node object"
 
 _NODE_CIDR: dict[str, Any] = {"mode": "node_cidr", "cidrs": [], "interface": None}
 
@@ -48,11 +50,12 @@ def add_cluster(rules: Sequence[Source], objects: Iterable[Any], node_name: str,
     pod_cidrs = _field(node, "spec", "podCIDRs") or [_field(node, "spec", "podCIDR")]
     info = _field(node, "status", "nodeInfo")
     version = str(_field(info, "kubeProxyVersion") or _field(info, "kubeletVersion") or "")
+    of_node = source_with_version(NODE_OBJECT, {}, version, warnings)
     return [
         *(source._replace(options=_complete(source.options, configuration, pod_cidrs, implied)) for source in rules),
         Source(PROXY_CONFIG, configuration),
         # A node without rules must not get the faults of an early patch release because of its kubelet.
-        Source("Node object", {}, [PROXY_VERSIONS[name].minor for name in supported_versions(version, warnings)]),
+        of_node._replace(versions=[PROXY_VERSIONS[name].minor for name in of_node.versions]),
     ]
 
 
@@ -74,6 +77,14 @@ def configured_mode(objects: Iterable[Any]) -> str:
     return ""
 
 
+def configured_gate(objects: Iterable[Any]) -> bool | None:
+    """Return the feature gate ``LOCALHOST_GATE`` in the ConfigMap ``kube-system/kube-proxy``; None if it is not set."""
+    for item in filter(is_proxy_config, objects):
+        with suppress(ValueError, TypeError):
+            return gate_in_configuration(json.loads(_field(item, "data", PROXY_CONFIG_KEY)))
+    return None
+
+
 def _complete(rules: Mapping[str, Any], configuration: Mapping[str, Any], pod_cidrs: Sequence[Any],
               implied: Sequence[str]) -> dict[str, Any]:
     """Return the options that the rules tell, with the configured values if these lead to the same rules.
@@ -90,7 +101,10 @@ def _complete(rules: Mapping[str, Any], configuration: Mapping[str, Any], pod_ci
     addresses, networks = rules.get("nodeport_addresses"), configuration.get("nodeport_addresses")
     is_default = networks == [] and implied and all(
         text == PRIMARY or text.partition("/")[0] in implied for text in addresses or ())
-    if addresses and (is_default or (networks and (networks == [PRIMARY] or _contains(networks, addresses)))):
+    # The rules do not tell which addresses are the primary ones.
+    selected = [text for text in addresses or () if PRIMARY not in (networks or ()) or text in LOCALHOST_CIDRS.values()]
+    if addresses and (is_default or (networks and PRIMARY not in selected and _contains(
+            [text for text in networks if text != PRIMARY], selected))):
         options["nodeport_addresses"] = networks
     return options
 

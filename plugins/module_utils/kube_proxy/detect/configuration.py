@@ -8,10 +8,15 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import LOCALHOST_GATE
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+
 _MODES = {"ClusterCIDR": "cluster_cidr", "NodeCIDR": "node_cidr", "BridgeInterface": "bridge_interface",
           "InterfaceNamePrefix": "interface_prefix"}
 #: What kube-proxy 1.37 and later accept as an item of nodePortAddresses, besides CIDRs and ``primary``.
 _KEYWORDS = {"all": ("0.0.0.0/0", "::/0"), "localhost": ("127.0.0.0/8", "::1/128")}
+#: The smallest network of each family that makes kube-proxy listen on localhost in nftables mode.
+LOCALHOST_CIDRS = {IPV4: "127.0.0.1/32", IPV6: "::1/128"}
 
 
 def options_in_configuration(configuration: Mapping[str, Any]) -> dict[str, Any]:
@@ -46,6 +51,13 @@ def options_in_configuration(configuration: Mapping[str, Any]) -> dict[str, Any]
         "localhost_nodeports": localhost is not False,
         **(_of_ipvs(fields) if str(fields.get("mode")).lower() == "ipvs" else {}),
     }
+
+
+def gate_in_configuration(configuration: Any) -> bool | None:
+    """Return the value of the feature gate ``LOCALHOST_GATE``; None if the configuration does not set it."""
+    gates = _lower_keys(configuration).get("featuregates") if isinstance(configuration, dict) else None
+    value = gates.get(LOCALHOST_GATE.lower()) if isinstance(gates, dict) else None
+    return value if isinstance(value, bool) else None
 
 
 def _of_ipvs(fields: Mapping[str, Any]) -> dict[str, Any]:

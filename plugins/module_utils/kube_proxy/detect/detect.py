@@ -17,11 +17,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
+    NODE_OBJECT,
     PROXY_CONFIG,
     add_cluster,
     configured_mode,
     node_addresses,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.localhost import detect_gate
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.newer import with_newer_version
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
     DEFAULTS,
@@ -30,7 +33,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.so
     combine,
     layout_of,
     open_options,
-    supported_versions,
+    source_with_version,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import WritableMode
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import (
@@ -58,6 +61,10 @@ def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     """Detect the options that have no value in the parameters. Raises ``ValueError`` and ``NetfilterError``."""
     params = replace(params, layout=layout_of(params.layout))
     found = _detect(params, context, earlier, objects)
+    if params.has_desired_state and not found.not_compared:
+        knows_version = params.layout != AUTO or (found.detected or {})[LAYOUT]["source"] == NODE_OBJECT
+        gate = detect_gate(found.params, context.node, found.objects or (), knows_version)
+        found = replace(found, params=replace(found.params, localhost_gate=gate))
     return replace(
         found, table=mode_named(found.params.mode).table,
         explicit=[name for name in (LAYOUT, *DEFAULTS) if name not in open_options(params)],
@@ -81,7 +88,7 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     if running and not params.takeover and running.mode not in ("", *_accepted_modes(params)):
         return Detection(params, {}, not_compared=_other_mode(running.mode, mode_named(params.mode).name))
     sources = _last_applied(earlier.params) if running is None else [
-        Source(_RUNNING, {**running.options, "mode": running.mode}, supported_versions(running.version, warnings))]
+        source_with_version(_RUNNING, {**running.options, "mode": running.mode}, running.version, warnings)]
     silent = []
     if processes and names and not sources:
         silent.append(PROXY_SILENT.message(
@@ -101,6 +108,7 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
             found = found.without(earlier.explicit)
         sources += _rules_and_cluster(replace(params, mode=mode.name), found, objects, warnings)
     detection = _combine(replace(params, mode=mode.name), names, sources, objects, [*silent, *warnings])
+    detection = with_newer_version(detection, sources, node, is_managed=bool(earlier.params))
     if params.mode == AUTO and mode is not DEFAULT_MODE:
         detected = {"mode": {"value": mode.name, "source": origin}, **(detection.detected or {})}
         return replace(detection, detected=detected)
@@ -141,12 +149,14 @@ def _detect_saved(params: ProxyParams, names: Sequence[str], context: RunContext
     params = replace(params, mode=name)
     if params.node_addresses is None:
         # A Node object may lack addresses. kube-proxy accepts node ports only on addresses that the node has.
-        accepting = [one for one in found.options.get("nodeport_addresses", ()) if one != PRIMARY]
+        accepting = [one for one in found.options.get("nodeport_addresses", ())
+                     if one != PRIMARY and not one.endswith("/0")]
         params = replace(params, node_addresses=[*node_addresses(objects or (), node_name_of(params.node_name)),
                                                  *(address.partition("/")[0] for address in accepting)])
     if params.tcp_be_liberal is None:
         params = replace(params, tcp_be_liberal=mode.shows_tcp_be_liberal(context))
-    return _combine(params, names, _rules_and_cluster(params, found, objects, warnings), objects, warnings)
+    sources = _rules_and_cluster(params, found, objects, warnings)
+    return with_newer_version(_combine(params, names, sources, objects, warnings), sources, context.node)
 
 
 def _rules_and_cluster(params: ProxyParams, found: Source, objects: Sequence[Any] | None,

@@ -12,13 +12,13 @@ from dataclasses import replace
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects, node_name_of
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
     add_cluster,
     configured_mode,
     node_addresses,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.newer import with_newer_version
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import (
     detect_local_of,
     options_from_rules,
@@ -29,7 +29,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.so
     combine,
     layout_of,
     open_options,
-    supported_versions,
+    source_with_version,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE, IPVS_SIGN
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
@@ -43,11 +43,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context im
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
 
 _IPVS_DEFAULTS: dict[str, Any] = {"scheduler": ProxyParams.scheduler, "strict_arp": False, "exclude_cidrs": []}
-#: The first and the last minor version that was compared with the real kube-proxy.
-_FIRST, _LAST = "1.29", "1.34"
+#: The first minor version that was compared with the real kube-proxy.
+_FIRST = "1.29"
 _masquerade = re.compile(r"\n-A KUBE-SERVICES (?:! -s (\S+) )?(?:! -i (\S+) )?.*-CLUSTER-IP (\S+) -j KUBE-MARK-MASQ")
-NOT_RECORDED = Code("not-recorded", NOTE, "IPVS mode of this version of kube-proxy is not tested",
-                    "If healthy nodes differ, report it with the archive of metal.nodenet.collect")
 
 
 def detect_ipvs(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
@@ -69,7 +67,7 @@ def detect_ipvs(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     if params.node_addresses is None:
         params = replace(params, node_addresses=_own_addresses(node, objects or (), node_name, accepting))
     if running:
-        sources = [Source("running kube-proxy", running.options, supported_versions(running.version, warnings))]
+        sources = [source_with_version("running kube-proxy", running.options, running.version, warnings)]
         sources += [] if sources[0].versions else add_cluster([], objects or (), node_name, warnings)[-1:]
     else:
         found = _options_in_rules({one.tool.family: one.dump.text for one in context.rules_to_remove()})
@@ -82,12 +80,9 @@ def detect_ipvs(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         detected[name] = {"value": source.options.get(name, default), "source": source.name}
     params = params.with_detected({name: one["value"] for name, one in detected.items()})
     version = PROXY_VERSIONS[params.layout].minor
-    untested = []
-    if version > _LAST:
-        untested.append(NOT_RECORDED.message(f"IPVS mode of kube-proxy {version} is compared as its source describes "
-                                             f"it. Only {_FIRST} to {_LAST} were tested"))
-    return Detection(params, detected, [*warnings, *untested, *conflicts], objects=objects, not_compared=(
+    detection = Detection(params, detected, [*warnings, *conflicts], objects=objects, not_compared=(
         f"kube-proxy {version} runs in ipvs mode on this node. That is supported since {_FIRST}" * (version < _FIRST)))
+    return with_newer_version(detection, sources, node)
 
 
 def _looks_like_ipvs(context: RunContext, earlier: EarlierRuns, objects: Sequence[Any]) -> bool:

@@ -19,6 +19,7 @@ LAYOUT = "layout"
 DEFAULTS = {name: entry.default for name, entry in ProxyParams.table().items() if entry.is_detected}
 _DEFAULT = "default"
 _MINORS = [name for name, version in PROXY_VERSIONS.items() if not version.patches]
+NEWEST_MINOR = int(_MINORS[-1].partition(".")[2])
 _version = re.compile(r"v?1\.(\d{1,3})(?!\d)(?:\.(\d{1,9}))?").match
 
 
@@ -31,6 +32,8 @@ class Source(NamedTuple):
     options: Mapping[str, Any]
     #: The versions that agree with it, the oldest first. Empty if it does not tell the version.
     versions: Sequence[str] = ()
+    #: The minor version that it names, such as 39 for 1.39, also if it is not supported. 0 if it names none.
+    minor: int = 0
 
     def without(self, names: Collection[str]) -> Source:
         """Return a source that tells nothing about these options."""
@@ -112,6 +115,13 @@ def supported_versions(text: str, warnings: list[str]) -> list[str]:
     if version != f"1.{found[1]}":
         warnings.append(f"{LAYOUT}: kube-proxy 1.{found[1]} is not supported. The rules of {version} are used")
     return [version]
+
+
+def source_with_version(name: str, options: Mapping[str, Any], version: str, warnings: list[str]) -> Source:
+    """Return a source that names a version such as ``v1.37.2``. ``newer.py`` reports one that is too new."""
+    match = _version(version)
+    minor = int(match[1]) if match else 0
+    return Source(name, options, supported_versions(version, [] if minor > NEWEST_MINOR else warnings), minor)
 
 
 def layout_of(given: object) -> str:

@@ -10,9 +10,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.configuration import LOCALHOST_CIDRS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS, ProxyVersion
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.observers import effective_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS
@@ -25,6 +27,7 @@ _MASQUERADE = re.compile(r'^ip6? daddr (?:@cluster-ips|[0-9a-f.:]+)(?: \w+ dport
 _POD_TRAFFIC = re.compile(r'^(?:ip6? saddr (\S+)|iif(?:name)? "([^"]+)") goto .*"short-circuit pod traffic"')
 
 _NO_CHAIN = NftChain()
+_EVERYTHING = {IPV4: "0.0.0.0/0", IPV6: "::/0"}
 
 
 def options_from_tables(tables: Mapping[str, NftTable]) -> dict[str, Any]:
@@ -35,14 +38,24 @@ def options_from_tables(tables: Mapping[str, NftTable]) -> dict[str, Any]:
             found = _MARK.search(rule)
             if found:
                 options["masquerade_bit"] = int(found[1], 16).bit_length() - 1
-    ips = {family: table.sets[names.NODEPORT_IPS].elements for family, table in tables.items()
-           if names.NODEPORT_IPS in table.sets}
-    if ips and not all(ips.values()):
+    cidrs = {family: _nodeport_cidrs(table, family) for family, table in tables.items()
+             if names.NODEPORT_IPS in table.sets or _leaves_tcp_to_listener(table)}
+    if cidrs:
         # No list of networks selects no address.
-        options["nodeport_addresses"] = [PRIMARY]
-    elif ips:
-        options["nodeport_addresses"] = [f"{ip}/{BITS[family]}" for family, elements in ips.items() for ip in elements]
+        options["nodeport_addresses"] = ([cidr for of_family in cidrs.values() for cidr in of_family]
+                                         if all(cidrs.values()) else [PRIMARY])
     return {**options, **_masquerading(tables.values())}
+
+
+def _nodeport_cidrs(table: NftTable, family: str) -> list[str]:
+    addresses = table.sets.get(names.NODEPORT_IPS)
+    cidrs = [_EVERYTHING[family]] if addresses is None else [f"{ip}/{BITS[family]}" for ip in addresses.elements]
+    return [*cidrs, LOCALHOST_CIDRS[family]] if _leaves_tcp_to_listener(table) else cidrs
+
+
+def _leaves_tcp_to_listener(table: NftTable) -> bool:
+    """Return whether a table rejects node ports on localhost, except those of TCP."""
+    return names.LOCALHOST_REJECTS in table.sets and f"{names.LOCALHOST_REJECT_PREFIX}tcp" not in table.chains
 
 
 def _masquerading(tables: Iterable[NftTable]) -> dict[str, Any]:
@@ -51,8 +64,9 @@ def _masquerading(tables: Iterable[NftTable]) -> dict[str, Any]:
     cidrs: dict[str, None] = {}
     interface = ""
     for table in tables:
-        for chain in table.chains.values():
-            for rule in islice(effective_rules(chain.rules), 1):
+        for name, chain in table.chains.items():
+            # A newer version may have other rules above this one.
+            for rule in islice(effective_rules(chain.rules), None if name == names.SERVICES else 1):
                 found = _MASQUERADE.search(rule) or _POD_TRAFFIC.search(rule)
                 if found and found[1]:
                     cidrs[found[1]] = None
@@ -80,6 +94,8 @@ def versions_from_tables(tables: Iterable[NftTable]) -> list[str]:
         early, by_port = _has_early_filters(table), _masquerades_by_port(table)
         versions = [one for one in versions if early in (None, one.nftables_early_filters)] or versions
         versions = [one for one in versions if by_port in (None, one.nftables_masquerades_by_port)] or versions
+        if names.LOCALHOST_REJECTS in table.sets:
+            versions = [one for one in versions if one.nftables_localhost_gate is not None] or versions
         # How a service with one endpoint is balanced.
         rules = [rule for name, chain in table.chains.items() if name.startswith(("service-", "local-"))
                  for rule in chain.rules if " dnat " in rule]

@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import Messa
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.context import render_context
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import desired_service_cidrs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.fixed_objects import chains, sets
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.localhost import with_localhost_rejects
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import is_of_service
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.service_rules import port_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
@@ -52,7 +53,10 @@ def desired_table(cluster: Cluster, options: ProxyOptions, family: str, service_
         all_chains.update(rules.chains)
     for name, found in elements.items():
         all_sets[name] = all_sets[name]._replace(elements=found)
-    return NftTable(all_sets, all_chains, DECLARATION), list(dict.fromkeys(warnings))
+    table = NftTable(all_sets, all_chains, DECLARATION)
+    if options.localhost_gate:
+        table = with_localhost_rejects(table, ports, options, family)
+    return table, list(dict.fromkeys(warnings))
 
 
 def desired_for_node(cluster: Cluster, options: ProxyOptions, family: str, current: NftTable | None,

@@ -109,6 +109,9 @@ def _desired_table(source: ModeInput, beside_proxy: bool, family: str, current: 
     from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_for_node
     table, warnings = desired_for_node(source.cluster, options, family, current, beside_proxy, source.memo)
     source.warnings.extend(warnings)
+    if options.listens_on_localhost(family) and not beside_proxy:
+        source.warnings.append("nodeport_addresses: in nftables mode, node ports answer on loopback addresses only "
+                               "while kube-proxy runs, because no rule translates them. Use an address of the node")
     return table
 
 

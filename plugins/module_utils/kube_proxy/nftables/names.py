@@ -24,6 +24,7 @@ SERVICE_NODEPORTS = "service-nodeports"
 FIREWALL_IPS = "firewall-ips"
 NO_ENDPOINT_SERVICES = "no-endpoint-services"
 NO_ENDPOINT_NODEPORTS = "no-endpoint-nodeports"
+LOCALHOST_REJECTS = "localhost-nodeport-reject-ports"
 
 # Chains.
 SERVICES = "services"
@@ -34,6 +35,8 @@ FIREWALL_CHECK = "firewall-check"
 SERVICE_ENDPOINTS_CHECK = "service-endpoints-check"
 NODEPORT_ENDPOINTS_CHECK = "nodeport-endpoints-check"
 REJECT = "reject-chain"
+#: The name of a protocol follows.
+LOCALHOST_REJECT_PREFIX = "localhost-nodeport-reject-"
 
 #: The hash, namespace and name, protocol, and port in the name of a chain or set.
 _NAMED = re.compile(r"-[A-Z2-7]{8}-([^/ ]+/[^/ ]+)/[a-z]+/([^_/ ]*)")

@@ -22,7 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addr
 _REJECT = f"goto {names.REJECT}"
 #: The sets and maps of fixed names whose elements depend on Services and endpoints.
 _SERVICE_SETS = (names.CLUSTER_IPS, names.HAIRPIN_CONNECTIONS, names.SERVICE_IPS, names.SERVICE_NODEPORTS,
-                 names.NO_ENDPOINT_SERVICES, names.NO_ENDPOINT_NODEPORTS, names.FIREWALL_IPS)
+                 names.NO_ENDPOINT_SERVICES, names.NO_ENDPOINT_NODEPORTS, names.FIREWALL_IPS, names.LOCALHOST_REJECTS)
 _MARK = rf"(?:jump {names.MARK_FOR_MASQUERADE}|meta mark set meta mark \| \w+)"
 
 _targets = re.compile(r"goto ([^\s,]+/[^\s,]*)").findall
@@ -70,6 +70,7 @@ def is_older_table(plan: TablePlan) -> bool:
     cluster_ips = before.sets[names.CLUSTER_IPS].elements.keys()
     return (cluster_ips <= addresses
             and all(any(_address(key) in cluster_ips for key in port.frontends) for port in old.values())
+            and _rejects_own_node_ports(before)
             and _has_older_hairpins(before, after, old.values(), new.values())
             and all(port == new.get(name)
                     or (_is_complete(port, before) and (name not in new or _is_same_service(port, new[name])))
@@ -85,13 +86,23 @@ def _changes_only_services(plan: TablePlan) -> bool:
                     for one in plan.sets))
 
 
+def _rejects_own_node_ports(table: NftTable) -> bool:
+    """Return whether the map for loopback addresses, if there is one, has the node ports of the other maps."""
+    if names.LOCALHOST_REJECTS not in table.sets:
+        return True
+    chains = {key: names.LOCALHOST_REJECT_PREFIX + key.partition(" ")[0]
+              for name in (names.SERVICE_NODEPORTS, names.NO_ENDPOINT_NODEPORTS) for key in table.sets[name].elements}
+    return table.sets[names.LOCALHOST_REJECTS].elements == {
+        key: f": goto {chain}" for key, chain in chains.items() if chain in table.chains}
+
+
 def _ports(table: NftTable) -> dict[str, _Port]:
     """Return the content of a table by the name of the service port."""
     ports: dict[str, _Port] = defaultdict(_Port)
     for name, one in table.sets.items():
         if names.is_of_service(name):
             ports[names.service_in(name)].affinity_sets.add(name)
-        elif one.kind == MAP:
+        elif one.kind == MAP and name in _SERVICE_SETS and name != names.LOCALHOST_REJECTS:
             for key, rest in one.elements.items():
                 port = ports[names.service_in(rest)]
                 verdicts = (port.served if name in (names.SERVICE_IPS, names.SERVICE_NODEPORTS)

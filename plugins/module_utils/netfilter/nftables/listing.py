@@ -10,6 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
+    COUNTER,
     DORMANT,
     MAP,
     SET,
@@ -96,6 +97,9 @@ def element_text(key: str, rest: str) -> str:
 def table_text(family: str, name: str, table: NftTable) -> str:
     """Return the table in the format of ``nft list table``. ``family``: as nft calls it, such as ``ip6``."""
     lines = [f"table {family} {name} {{", *(f"\t{line}" for line in table.declaration)]
+    for entry in table.other_objects:
+        if entry.startswith(COUNTER):
+            lines += _block("counter", entry[len(COUNTER):], ["packets 0 bytes 0"])
     for set_name, one in table.sets.items():
         lines += _block(one.kind, set_name, [*one.declaration, *_elements(one.elements)])
     for chain_name, chain in table.chains.items():

@@ -18,6 +18,8 @@ NFT_FAMILIES = {IPV4: "ip", IPV6: "ip6"}
 
 SET = "set"
 MAP = "map"
+#: What the entry of a named counter in ``NftTable.other_objects`` begins with.
+COUNTER = "counter "
 #: The line in the declaration of a table that is switched off.
 DORMANT = "flags dormant"
 

@@ -13,7 +13,9 @@ from collections.abc import Callable, Iterable, Iterator
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import table_text
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
+    COUNTER,
     DORMANT,
+    EMPTY_TABLE,
     NftChain,
     NftSet,
     NftTable,
@@ -83,7 +85,19 @@ def script(plan: TablePlan, family: str, table: str, keeps_chain: Callable[[str]
     place = f"{family} {table}"
     if plan.after is None:
         return f"delete table {place}\n" if plan.before is not None else ""
-    return "".join([*deletions(plan, place, keeps_chain), table_text(family, table, _additions(plan))])
+    return "".join([*deletions(plan, place, keeps_chain), *_counter_deletions(plan, place),
+                    table_text(family, table, _additions(plan))])
+
+
+def _counter_deletions(plan: TablePlan, place: str) -> Iterator[str]:
+    """Yield the commands that delete named counters together with their rules. Other counters stay."""
+    before, after = plan.before or EMPTY_TABLE, plan.after or EMPTY_TABLE
+    for entry in before.other_objects:
+        name = entry[len(COUNTER):]
+        if entry.startswith(COUNTER) and entry not in after.other_objects and any(
+                f'counter name "{name}"' in rule for chain in plan.chains if chain.before
+                for rule in chain.before.rules):
+            yield f"delete counter {place} {name}\n"
 
 
 def deletions(plan: TablePlan, place: str, keeps_chain: Callable[[str], bool]) -> Iterator[str]:
@@ -115,7 +129,9 @@ def _additions(plan: TablePlan) -> NftTable:
                                  else one.after.declaration, one.after.rules)
               for one in plan.chains if one.after is not None}
     declaration = plan.after.declaration if plan.before is None and plan.after else _flags(plan)
-    return NftTable(sets, chains, declaration)
+    before, after = plan.before or EMPTY_TABLE, plan.after or EMPTY_TABLE
+    return NftTable(sets, chains, declaration,
+                    other_objects=[entry for entry in after.other_objects if entry not in before.other_objects])
 
 
 def delete_chains(names: Iterable[str], family: str, table: str) -> str:

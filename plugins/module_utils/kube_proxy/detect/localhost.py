@@ -1,0 +1,54 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds out whether the feature gate ``KubeProxyNFTablesLocalhostNodePorts`` is on.
+
+It is no option of the module. Without kube-proxy, its rules only reject connections to ports on which nothing listens.
+So a table gets or loses them only if a running kube-proxy says so.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import configured_gate
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import supported_versions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import (
+    LOCALHOST_REJECT_PREFIX,
+    TABLE,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+
+
+def detect_gate(params: ProxyParams, node: NodeState, objects: Sequence[Any], knows_version: bool) -> bool | None:
+    """Return the value for ``params.localhost_gate``. ``knows_version``: ``params.layout`` is more than a guess."""
+    default, running = PROXY_VERSIONS[params.layout].nftables_localhost_gate, ask_proxy(node)
+    if default is None:
+        return False
+    if running and running.localhost_gate is not None:
+        return running.localhost_gate
+    for name in supported_versions(running.version, []) if running else ():
+        return bool(PROXY_VERSIONS[name].nftables_localhost_gate)
+    if TABLE in node.table_names():
+        return None
+    configured = configured_gate(objects)
+    return default and knows_version if configured is None else configured
+
+
+def is_gate_on(params: ProxyParams, context: RunContext) -> bool:
+    """Return the detected value; without one, whether the node's tables have any of these chains or their map."""
+    if params.localhost_gate is not None or params.mode != NFTABLES or TABLE not in context.node.table_names():
+        return bool(params.localhost_gate)
+    # The comparison reports a table that cannot be read.
+    with suppress(NetfilterError):
+        return any(name.startswith(LOCALHOST_REJECT_PREFIX) for family in context.families()
+                   if (table := context.node.table(family, TABLE)) for name in (*table.sets, *table.chains))
+    return False
