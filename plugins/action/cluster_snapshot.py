@@ -14,6 +14,7 @@ from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.validation import check_type_dict
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import in_one_group
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError, is_name
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
@@ -160,9 +161,11 @@ class ActionModule(ActionBase):
                 display.warning(message)
             return found
         if options.get("objects") is not None:
-            for message in mistyped_kinds("objects", options["objects"]):
+            warnings = mistyped_kinds("objects", options["objects"])
+            items = in_one_group(options["objects"], warnings)
+            for message in warnings:
                 display.warning(message)
-            return "objects", options["objects"]
+            return "objects", items
         paths = find_on_controller(self, "file", options["file"])
         return ", ".join(paths), load_cluster(paths)
 

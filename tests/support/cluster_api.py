@@ -109,6 +109,8 @@ class ClusterApi:
         #: Path and query of each request.
         self.requests: list[tuple[str, dict[str, str]]] = []
         self.generation = 0
+        #: What answers for the paths with these beginnings. So two API groups can have different objects of a kind.
+        self.stores: dict[str, ClusterApi] = {}
 
     def set_list(self, path: str, version: str, kind: str, items: list[Object]) -> None:
         """Serve a kind at a path, with these objects."""
@@ -211,7 +213,8 @@ def _stopping(server: _Server) -> Iterator[None]:
     try:
         yield
     finally:
-        server.api.disconnect()
+        for api in (server.api, *server.api.stores.values()):
+            api.disconnect()
         server.shutdown()
         server.server_close()
 
@@ -281,8 +284,13 @@ class _Handler(BaseHTTPRequestHandler):
     server: _Server
     fault: int | str | None = None
 
+    @property
+    def _api(self) -> ClusterApi:
+        api = self.server.api
+        return next((store for prefix, store in api.stores.items() if self.path.startswith(prefix)), api)
+
     def do_GET(self) -> None:
-        api, url = self.server.api, urlsplit(self.path)
+        api, url = self._api, urlsplit(self.path)
         query = {name: values[0] for name, values in parse_qs(url.query).items()}
         # As soon as a test can see the request, disconnect() must end it.
         generation = api.generation
@@ -326,7 +334,7 @@ class _Handler(BaseHTTPRequestHandler):
         return (401, "") if "Authorization" in self.headers else (403, 'User "system:anonymous" cannot list resource')
 
     def _list(self, path: str, query: dict[str, str]) -> None:
-        api, (version, kind) = self.server.api, self.server.api.paths[path]
+        api, (version, kind) = self._api, self._api.paths[path]
         with api.changed:
             resource_version, items = str(api.version), api.selected(kind, query)
         if "continue" in query and api.expired_pages:
@@ -349,15 +357,15 @@ class _Handler(BaseHTTPRequestHandler):
     def _send(self, status: int, value: Object) -> None:
         body = json.dumps(value).encode()
         path = self.path.partition("?")[0]
-        if path in self.server.api.cut:
-            self.server.api.cut.remove(path)
+        if path in self._api.cut:
+            self._api.cut.remove(path)
             self.fault = "cut"
         if self.fault == "half":
             body = body[:len(body) // 2]
         self.send_response(status)
         self.send_header("Content-Type", "application/json")
         self.send_header("Content-Length", str(len(body)))
-        for name, text in self.server.api.headers.items():
+        for name, text in self._api.headers.items():
             self.send_header(name, text)
         self.end_headers()
         if self.fault == "cut":
@@ -365,7 +373,7 @@ class _Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def _watch(self, path: str, query: dict[str, str], generation: int) -> None:
-        api, (version, kind) = self.server.api, self.server.api.paths[path]
+        api, (version, kind) = self._api, self._api.paths[path]
         self.send_response(200)
         self.send_header("Content-Type", "application/json")
         self.send_header("Transfer-Encoding", "chunked")
@@ -402,16 +410,16 @@ class _Handler(BaseHTTPRequestHandler):
     def _write(self, path: str, lines: list[Object]) -> None:
         """Write events in chunks that end anywhere."""
         data = b"".join(json.dumps(line).encode() + b"\n" for line in lines)
-        if path in self.server.api.garbage:
-            self.server.api.garbage.remove(path)
+        if path in self._api.garbage:
+            self._api.garbage.remove(path)
             data += b'{"type": 1}\n'
         while data:
             size = random.randint(1, 5000)
             chunk, data = data[:size], data[size:]
             self.wfile.write(b"%x\r\n%s\r\n" % (len(chunk), chunk))
         self.wfile.flush()
-        if path in self.server.api.cut:
-            self.server.api.cut.remove(path)
+        if path in self._api.cut:
+            self._api.cut.remove(path)
             raise OSError("cut")
 
     def log_message(self, *_arguments: Any) -> None:

@@ -18,6 +18,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import in_one_group
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import flatten_lists
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError, parse_items, read_file
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
@@ -102,7 +103,7 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
     # The controller has checked a file that it has sent, and an earlier run has checked a copy in the cache.
     if source.sha256 is None and not _sha256(os.path.basename(source.path).removesuffix(CACHE_SUFFIX)):
         warnings += _mistakes_in("cluster", items)
-    return items
+    return in_one_group(items, warnings) if source.sha256 is None else items
 
 
 def cluster_objects(options: ModuleOptions, objects: Sequence[Any] | None, warnings: list[str]) -> Sequence[Any] | None:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple, Protocol
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import CALICO_V1, CALICO_V3
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 
 
@@ -44,6 +45,11 @@ class Resource(NamedTuple):
         return {name: value for name, value in (("labelSelector", self.label_selector),
                                                 ("fieldSelector", self.field_selector)) if value}
 
+    @property
+    def has_calico_groups(self) -> bool:
+        """Whether the paths are those of Calico's old and new API group. ``calico_groups.py`` chooses between them."""
+        return len(self.paths) == 2 and self.paths[0].startswith(f"/apis/{CALICO_V1}/")
+
     def in_namespace(self, namespace: str) -> Resource:
         """Return the objects of one namespace. An empty name stands for all."""
         if not namespace:
@@ -51,9 +57,9 @@ class Resource(NamedTuple):
         return self._replace(paths=tuple(f"/namespaces/{namespace}/".join(path.rsplit("/", 1)) for path in self.paths))
 
 
-def _calico(kind: str) -> Resource:
-    name = f"{kind.lower()}s"
-    return Resource(kind, (f"/apis/crd.projectcalico.org/v1/{name}", f"/apis/projectcalico.org/v3/{name}"))
+def calico_resource(kind: str, plural: str = "") -> Resource:
+    """Return a kind that both API groups of Calico can have."""
+    return Resource(kind, tuple(f"/apis/{group}/{plural or kind.lower() + 's'}" for group in (CALICO_V1, CALICO_V3)))
 
 
 #: All that the collection reads, by kind.
@@ -61,7 +67,7 @@ RESOURCES = {resource.kind: resource for resource in (
     Resource("Service", ("/api/v1/services",)),
     Resource("EndpointSlice", ("/apis/discovery.k8s.io/v1/endpointslices",)),
     Resource("Node", ("/api/v1/nodes",)),
-    *map(_calico, ("IPPool", "BGPConfiguration", "FelixConfiguration", "ClusterInformation")),
+    *map(calico_resource, ("IPPool", "BGPConfiguration", "FelixConfiguration", "ClusterInformation")),
     Resource("ServiceCIDR", ("/apis/networking.k8s.io/v1/servicecidrs",
                              "/apis/networking.k8s.io/v1beta1/servicecidrs")),
     Resource("Pod", ("/api/v1/pods",)),

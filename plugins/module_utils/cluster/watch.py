@@ -12,12 +12,12 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, Protocol
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_groups import CalicoGroups
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import (
     Listing,
     Pager,
     Resource,
     Transport,
-    from_first_path,
     metadata_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
@@ -49,6 +49,10 @@ class WatchOptions(NamedTuple):
     streams_lists: bool = True
     #: Whether frequent lists replace the watch if the user may not watch. Otherwise that is a failure.
     may_poll: bool = False
+    #: Seconds after which to look again whether Calico has moved to its other API group. No watch tells that.
+    group_period: float = 60.0
+    #: Takes the reason for which the objects may not be those that Calico reads.
+    warn: Callable[[str], None] | None = None
 
 
 class Receiver(Protocol):
@@ -98,12 +102,16 @@ class Watcher:
         self.version = ""
         #: Whether lists have replaced the watch.
         self.is_polling = False
+        #: The path that is watched.
+        self.path = resource.paths[0]
         self._transport = transport
         self._resource = resource
         self._receiver = receiver
         self._options = options or WatchOptions()
         self._progress = progress
-        self._path = resource.paths[0]
+        self._next_group_check = time.monotonic() + self._options.group_period
+        #: The best path at the time of the last list, if there was one, and the last doubt about it.
+        self._best_path = self._doubt = ""
         self._delay = _FIRST_DELAY
         #: Whether something has failed since a watch has last reached its end.
         self._failing = False
@@ -117,7 +125,7 @@ class Watcher:
     def attempt(self, seconds: int) -> float:
         """Watch once for so many seconds, after a list if one is needed. Return the seconds until the next attempt."""
         try:
-            if not self.version:
+            if not self.version or time.monotonic() >= self._next_group_check and self._has_moved():
                 self._list()
             if not self.is_polling:
                 self._watch(seconds)
@@ -155,9 +163,25 @@ class Watcher:
     # --- lists ---
 
     def _list(self) -> None:
-        items, self._path, version = from_first_path(self._resource, self._list_at)
+        groups = self._groups()
+        items, path, version = groups.read(self._resource, self._list_at)
         self._receiver.replace(items)
+        self.path, self._best_path = path, groups.paths(self._resource)[0]
         self._reach(version, False)
+
+    def _has_moved(self) -> bool:
+        """Return whether Calico now reads the objects from its other API group."""
+        return self._groups().paths(self._resource)[0] != (self._best_path or self.path)
+
+    def _groups(self) -> CalicoGroups:
+        """Choose the API group anew."""
+        groups = CalicoGroups(Pager(self._transport, self._options.page_size, self._options.silence),
+                              is_migrated=(self._best_path or self.path) != self._resource.paths[0])
+        groups.paths(self._resource)
+        if self._options.warn and groups.doubt not in ("", self._doubt):
+            self._options.warn(f"warning: {self._resource.kind}: {groups.doubt}")
+        self._doubt, self._next_group_check = groups.doubt, time.monotonic() + self._options.group_period
+        return groups
 
     def _list_at(self, path: str) -> Listing:
         if self._options.streams_lists:
@@ -189,7 +213,16 @@ class Watcher:
         """Receive changes until the server ends the watch. Raises :class:`_Expired`."""
         started, has_changes = time.monotonic(), False
         try:
-            for kind, item in self._events(self._path, seconds, resourceVersion=self.version):
+            for kind, item in self._events(self.path, seconds, resourceVersion=self.version):
+                if kind == "DELETED" and self._resource.has_calico_groups and self.path == self._resource.paths[0]:
+                    # The end of a migration deletes all objects of the old group.
+                    self._transport.close()
+                    if self._has_moved():
+                        self._list()
+                    else:
+                        self._receiver.delete(item)
+                        self._reach(metadata_of(item).get("resourceVersion", ""), False)
+                    return
                 if kind == "DELETED":
                     self._receiver.delete(item)
                 elif kind != "BOOKMARK":

@@ -34,6 +34,8 @@ _SILENCE = 5.0
 _SMALL = 500
 #: The least number of seconds between two checkpoints, and how many objects they may read per second.
 _PAUSE, _OBJECTS_PER_SECOND = 0.5, 250
+#: Seconds between two looks whether Calico has moved to its other API group.
+_GROUP_PERIOD = 10.0
 #: The longest pause after a failure, in seconds.
 _LAST_DELAY = 2.0
 #: After so many failed lists in a row, readers no longer wait.
@@ -54,17 +56,18 @@ class _Checkpoint(NamedTuple):
 class History:
     """The receiver of a watcher. :meth:`watch` and :meth:`confirm` each need a thread, and never return.
 
-    ``versions`` and ``objects`` are those of the snapshot. ``keep`` returns what the log has of an object, or None.
+    ``path``, ``versions`` and ``objects`` are those of the snapshot. ``keep`` returns what the log has of an object,
+    or None.
     """
 
-    def __init__(self, resource: Resource, versions: Mapping[Key, str], objects: Iterable[Any],
+    def __init__(self, resource: Resource, path: str, versions: Mapping[Key, str], objects: Iterable[Any],
                  keep: Callable[[Any], Any], write: Callable[[LogEntry], None]) -> None:
         #: All changes before this time are written.
         self.confirmed = -math.inf
         #: Why no further confirmation is to be expected.
         self.problem = ""
         self._resource, self._keep, self._write = resource, keep, write
-        self._versions = dict(versions)
+        self._path, self._versions = path, dict(versions)
         self._objects = {key_of(item): item for item in objects}
         self._lock = threading.Condition()
         self._checkpoints: list[_Checkpoint] = []
@@ -85,8 +88,10 @@ class History:
 
     def watch(self, transport: Transport, version: str, page_size: int) -> None:
         """Record the changes after a version."""
-        options = WatchOptions(_SILENCE, _LAST_DELAY, page_size, streams_lists=False, may_poll=True)
+        options = WatchOptions(_SILENCE, _LAST_DELAY, page_size, streams_lists=False, may_poll=True,
+                               group_period=_GROUP_PERIOD)
         watcher = Watcher(transport, self._resource, self, options, self._reach)
+        watcher.path = self._path
         watcher.version = self._version = version
         failures = misses = 0
         while True:
@@ -95,7 +100,7 @@ class History:
             with self._lock:
                 waiting = self._checkpoints[:1]
             pause = watcher.attempt(_SHORT_WATCH_SECONDS if is_short else _WATCH_SECONDS)
-            self._is_polling = watcher.is_polling
+            self._is_polling, self._path = watcher.is_polling, watcher.path
             failures = failures + 1 if lists and self.confirmed < self._attempted else 0
             if failures >= _FAILURES:
                 self.problem = self._error
@@ -178,7 +183,7 @@ class History:
             time.sleep(max(_PAUSE, len(checkpoint.versions or ()) / _OBJECTS_PER_SECOND))
 
     def _read_checkpoint(self, transport: Transport) -> _Checkpoint:
-        started, path = time.monotonic(), self._resource.paths[0]
+        started, path = time.monotonic(), self._path
         if len(self._versions) > _SMALL:
             return _Checkpoint(started, next(Pager(transport, 1, _SILENCE).pages(self._resource, path)).version, None)
         listing = Pager(transport, _SMALL, _SILENCE).read(

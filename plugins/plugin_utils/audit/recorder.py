@@ -113,7 +113,7 @@ def _main() -> None:
         # A history repeats failed requests itself, on a new connection.
         with connected(job["api"], retries=0) as new_transport:
             for kind, (path, version, versions) in job["kinds"].items():
-                history = History(RESOURCES[kind]._replace(paths=(path,)), {tuple(key): text for key, text in versions},
+                history = History(RESOURCES[kind], path, {tuple(key): text for key, text in versions},
                                   [item for item in items if item["kind"] == kind], keep, write)
                 _start_thread(history, history.watch, new_transport(), version, job["api"]["page_size"])
                 _start_thread(history, history.confirm, new_transport())

@@ -14,6 +14,7 @@ from contextlib import closing, suppress
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_groups import CalicoGroups, GroupUnavailable
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import (
     RESOURCES,
@@ -21,7 +22,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing impo
     Listing,
     Pager,
     Resource,
-    from_first_path,
     metadata_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
@@ -53,6 +53,10 @@ class NotServed(ClusterFileError):
     """The server does not know a kind that every cluster has."""
 
 
+class CalicoUnavailable(ClusterFileError):
+    """An APIService for Calico exists, but nothing answers there, and Calico's other API group is missing."""
+
+
 def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[str],
              listings: dict[str, Listing] | None = None, needs_pods: Callable[[list[Any]], bool] | None = None,
              **connection: Any) -> tuple[str, list[Any]]:
@@ -64,18 +68,23 @@ def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[
     """
     items: list[Any] = []
     forbidden: dict[str, str] = {}
+    unavailable = ""
     with connected({**connection, "timeout": timeout}) as new_transport, closing(new_transport()) as transport:
         server, pager = transport.server, Pager(transport, page_size, timeout)
+        groups = CalicoGroups(pager)
         for kind in dict.fromkeys([*kinds, "Pod"]):
             if kind not in kinds and not (needs_pods and needs_pods(items)):
                 continue
             try:
-                listing = list_resource(server, pager, RESOURCES[kind])
+                listing = list_resource(server, pager, RESOURCES[kind], groups=groups)
                 items += listing.items
                 if listings is not None and listing.path:
                     listings[kind] = listing
             except Forbidden as error:
                 forbidden[kind] = str(error)
+            except CalicoUnavailable as error:
+                unavailable = str(error)
+    warnings += filter(None, (unavailable, groups.doubt))
     for kind, message in forbidden.items():
         unknown = _UNKNOWN_IF_FORBIDDEN.get(kind)
         resource = RESOURCES[kind].paths[0].rpartition("/")[2]
@@ -92,8 +101,11 @@ def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[
 
 
 def list_resource(server: str, pager: Pager, resource: Resource,
-                  reduce: Callable[[dict[str, Any]], Any] | None = None) -> Listing:
-    """Return all objects of a resource. Raises ``ClusterFileError``, and :class:`Forbidden` without the permission."""
+                  reduce: Callable[[dict[str, Any]], Any] | None = None, groups: CalicoGroups | None = None) -> Listing:
+    """Return all objects of a resource. Raises ``ClusterFileError``, and :class:`Forbidden` without the permission.
+
+    All lists with the same ``groups`` use the same API group of Calico.
+    """
     def read(path: str) -> Listing:
         for _attempt in range(_ATTEMPTS):
             with suppress(ListExpired):
@@ -101,7 +113,10 @@ def list_resource(server: str, pager: Pager, resource: Resource,
         raise ValueError(f"{path}: the list expired {_ATTEMPTS} times before it was complete (410). Increase page_size")
 
     try:
-        return from_first_path(resource, read)
+        return (groups or CalicoGroups(pager)).read(resource, read)
+    except GroupUnavailable as error:
+        raise CalicoUnavailable(f"api: {server}: {error}. So Calico's objects are unknown. If the cluster has no "
+                                "Calico, delete the left-over APIService v3.projectcalico.org") from None
     except ValueError as error:
         raise ClusterFileError(f"api: {server}: {error}") from None
     except ApiError as error:

@@ -14,6 +14,7 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.module_utils.common.validation import check_type_list
 from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import in_one_group
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import (
     ClusterFileError,
     decompress,
@@ -84,9 +85,9 @@ def load_cluster(paths: Sequence[str], warn: Callable[[str], None] | None = None
     warnings: list[str] = []
     try:
         if len(paths) == 1 and not has_members(paths[0]):
-            return [item for _path, item in _of_source(paths[0], warnings)]
+            return in_one_group([item for _path, item in _of_source(paths[0], warnings)], warnings)
         with no_garbage_collection():
-            return list(_merge(pair for path in paths for pair in _of_source(path, warnings)))
+            return in_one_group(list(_merge(pair for path in paths for pair in _of_source(path, warnings))), warnings)
     finally:
         for text in warnings:
             (warn or Display().warning)(text)

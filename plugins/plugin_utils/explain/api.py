@@ -10,13 +10,18 @@ from collections.abc import Mapping
 from contextlib import closing, suppress
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_groups import CalicoGroups
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Pager
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import POD
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import pool_networks
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, list_resource
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import (
+    CalicoUnavailable,
+    Forbidden,
+    list_resource,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.addresses import (
     node_at,
@@ -36,7 +41,7 @@ class _Reader:
     """Collects objects, each once. The methods raise ``Forbidden`` and ``ClusterFileError``."""
 
     def __init__(self, server: str, pager: Pager) -> None:
-        self._server, self._pager = server, pager
+        self._server, self._pager, self._groups = server, pager, CalicoGroups(pager)
         self._objects: dict[tuple[str, str, str], Any] = {}
         self.notes: list[str] = []
         #: Has one for the Pods if those of the Service were read.
@@ -50,15 +55,19 @@ class _Reader:
     def select(self, kind: str, namespace: str = "", label_selector: str = "", field_selector: str = "") -> list[Any]:
         """Read and return some objects."""
         resource = RESOURCES[kind]._replace(label_selector=label_selector, field_selector=field_selector)
-        items = list_resource(self._server, self._pager, resource.in_namespace(namespace)).items
+        items = list_resource(self._server, self._pager, resource.in_namespace(namespace), groups=self._groups).items
+        self.notes += filter(None, [self._groups.doubt])
         self._objects.update({(kind, item["metadata"].get("namespace", ""), item["metadata"]["name"]): item
                               for item in items})
         return items
 
     def if_allowed(self, kind: str) -> list[Any]:
         """Read and return all objects of a kind that only makes the answer more exact."""
-        with suppress(Forbidden):
-            return self.select(kind)
+        try:
+            with suppress(Forbidden):
+                return self.select(kind)
+        except CalicoUnavailable as error:
+            self.notes.append(str(error))
         return []
 
     def pods(self, namespace: str = "", field_selector: str = "") -> list[Any]:

@@ -10,6 +10,7 @@ from collections.abc import Mapping
 from contextlib import closing
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_groups import CalicoGroups
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import Pager, Resource
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, NotServed, list_resource
@@ -24,10 +25,11 @@ def read_workloads(api: Mapping[str, Any], resources: Mapping[str, Resource], no
     forbidden: dict[str, None] = {}
     with connected(api) as new_transport, closing(new_transport()) as transport:
         pager = Pager(transport, api["page_size"], api["timeout"])
+        groups = CalicoGroups(pager)
         for kind, resource in resources.items():
             start = time.time()
             try:
-                listing = list_resource(transport.server, pager, resource, reduce_workload)
+                listing = list_resource(transport.server, pager, resource, reduce_workload, groups)
                 items += [*listing.items, read_marker(kind, start)] if listing.path else ()
             except Forbidden:
                 forbidden[resource.paths[0].rpartition("/")[2]] = None

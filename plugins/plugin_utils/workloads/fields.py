@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Resource
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Resource, calico_resource
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import keep_fields
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
     CALICO_POLICY,
@@ -20,16 +20,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     POD,
 )
 
-
-def _calico(kind: str, plural: str) -> Resource:
-    return Resource(kind, (f"/apis/crd.projectcalico.org/v1/{plural}", f"/apis/projectcalico.org/v3/{plural}"))
-
-
-CALICO_RESOURCES = {CALICO_POLICY: _calico(NETWORK_POLICY, "networkpolicies"),
-                    GLOBAL_POLICY: _calico(GLOBAL_POLICY, "globalnetworkpolicies"),
-                    HOST_ENDPOINT: _calico(HOST_ENDPOINT, "hostendpoints")}
+CALICO_RESOURCES = {CALICO_POLICY: calico_resource(NETWORK_POLICY, "networkpolicies"),
+                    GLOBAL_POLICY: calico_resource(GLOBAL_POLICY, "globalnetworkpolicies"),
+                    HOST_ENDPOINT: calico_resource(HOST_ENDPOINT, "hostendpoints")}
 #: Audits add these to their snapshot. A plan does not read them, because they change when nodes get more pods.
-BLOCKS = _calico("BlockAffinity", "blockaffinities")
+BLOCKS = calico_resource("BlockAffinity", "blockaffinities")
 WORKLOAD_RESOURCES = {
     NAMESPACE: Resource(NAMESPACE, ("/api/v1/namespaces",)),
     NETWORK_POLICY: Resource(NETWORK_POLICY, ("/apis/networking.k8s.io/v1/networkpolicies",)),

@@ -31,9 +31,9 @@ items:
       - apiGroups: [networking.k8s.io]
         resources: [servicecidrs]
         verbs: [list, watch]
-      # Only for the rules of Calico.
+      # Only for the rules of Calico. The ClusterInformation tells which of the two groups Calico uses.
       - apiGroups: [crd.projectcalico.org, projectcalico.org]
-        resources: [ippools, bgpconfigurations]
+        resources: [ippools, bgpconfigurations, clusterinformations]
         verbs: [list, watch]
   - apiVersion: rbac.authorization.k8s.io/v1
     kind: ClusterRoleBinding

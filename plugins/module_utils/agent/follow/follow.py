@@ -44,7 +44,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.marker
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import lock_time, locked
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiClient
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Watcher
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Watcher, WatchOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import (
     FOLLOW_STATUS,
@@ -195,7 +195,7 @@ class _Follower:
         for resource in missing:
             collection = self._store.add(resource.kind, followed.get(
                 resource.kind, [item for item in applied if item["kind"] == resource.kind]))
-            watcher = Watcher(ApiClient(self._options.access), resource, collection)
+            watcher = Watcher(ApiClient(self._options.access), resource, collection, WatchOptions(warn=self._log))
             threading.Thread(target=watcher.run, args=(self._stopped.wait,), daemon=True, name=resource.kind).start()
         self._kinds = {one.module: KINDS.get(one.module, ()) if follows_cluster(one) else () for one in configurations}
         for one in configurations:
