@@ -5,7 +5,7 @@
 #
 #   ansible-playbook -i cluster.nodenet.yml metal.nodenet.collect
 #
-# Variables: those of verify.yml that concern the audit of running nodes, and
+# Variables: those of verify.yml that concern the audit of running nodes, such as nodenet_access, and
 #
 #   nodenet_archive  the path of the archive (default: collected.tar.gz in nodenet_dir)
 - name: Audit all nodes
@@ -19,6 +19,7 @@
   vars:
     fleet_ignore_plan: true
     fleet_reads_only: true
+    fleet_pod_access: true
     fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 }}"
     fleet_audit: true
     fleet_dest: "{{ fleet_dir }}"

@@ -16,6 +16,7 @@
 #   nodenet_via        the node whose node port is used, or at which packets from outside arrive
 #   nodenet_connect    whether to also try each endpoint and full-sized packets from the source (default false)
 #   nodenet_max_nodes  how many nodes are read at most (default 10)
+#   nodenet_access     pod reads each node on the path through a pod, as in verify.yml
 #   nodenet_saves      saved states of the nodes, as in verify.yml. No node is accessed
 - name: Explain a connection
   hosts: "{{ fleet_hosts }}"
@@ -29,6 +30,7 @@
   vars:
     fleet_ignore_plan: true
     fleet_reads_only: true
+    fleet_pod_access: true
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml

@@ -6,7 +6,7 @@
 #   ansible-playbook -i inventory.yml metal.nodenet.nftables_readiness
 #
 # Variables: nodenet_hosts, nodenet_dir, those of plan.yml that name the source of the cluster, node_name and
-# node_state_dir.
+# node_state_dir. With nodenet_access: pod, as in verify.yml, the nodes are read through pods and store nothing.
 - name: Compare both modes on all nodes
   hosts: "{{ fleet_hosts }}"
   strategy: linear
@@ -18,6 +18,7 @@
   vars:
     fleet_ignore_plan: true
     fleet_reads_only: true
+    fleet_pod_access: true
     fleet_readiness: true
     fleet_dest: "{{ fleet_dir }}"
   tasks:

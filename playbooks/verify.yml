@@ -14,6 +14,11 @@
 #   nodenet_cluster_file   read the cluster from this file or directory on the controller instead
 #   nodenet_hosts          the hosts to audit (default: all nodes of the inventory)
 #   nodenet_dir            directory on the controller for the reports (default .nodenet, beside the inventory)
+#   nodenet_access         how to reach the nodes: inventory (default) uses its connection, such as SSH. pod creates
+#                          a privileged pod on each node, also with --check, and deletes it. See docs/audit.md
+#   nodenet_pod_image      the image of these pods (default docker.io/library/python:3.13-slim)
+#   nodenet_pod_namespace  their namespace (default kube-system)
+#   nodenet_pod_deadline   seconds after which the cluster deletes them (default 900, and 5 more for each host)
 #   node_name              the name of a host in the cluster (default: its host name in lower case)
 #   nodenet_fail_on        the verdicts that fail the playbook (default [broken, differs, failed])
 #   nodenet_ignore         findings to leave out: codes, or dictionaries with code and subject. See docs/findings.md
@@ -39,6 +44,7 @@
   vars:
     fleet_ignore_plan: true
     fleet_reads_only: true
+    fleet_pod_access: true
     fleet_of_saves: "{{ nodenet_saves | default('') is truthy }}"
     fleet_record_changes: "{{ nodenet_recheck_delay | default(10) | int > 0 and not fleet_of_saves }}"
     fleet_audit: true

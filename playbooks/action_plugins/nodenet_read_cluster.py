@@ -11,12 +11,13 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import run_action
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import start_pods
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables, snapshot_options
 
 
 class ActionModule(ActionBase):
-    """Remove the report of the last run, and save a snapshot of the cluster."""
+    """Remove the report of the last run, save a snapshot of the cluster, and start the pods of ``nodenet_access``."""
 
     TRANSFERS_FILES = False
     _requires_connection = False
@@ -28,6 +29,11 @@ class ActionModule(ActionBase):
         has_report = "fleet_dest" in variables.raw
         if has_report:
             self._begin_report(variables)
+        snapshot = self._snapshot(variables, has_report)
+        start_pods(variables)
+        return snapshot
+
+    def _snapshot(self, variables: Variables, has_report: bool) -> dict[str, Any]:
         options = snapshot_options(variables)
         if options is None:
             return {"changed": False}

@@ -12,12 +12,13 @@ from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import ignored_pattern
 from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import run_action
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.client import delete_pods
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
 
 
 class ActionModule(ActionBase):
-    """Write the report, and pass it on to the playbook that uses it."""
+    """Delete the pods of ``nodenet_access``, write the report, and pass it on to the playbook that uses it."""
 
     TRANSFERS_FILES = False
     _requires_connection = False
@@ -25,6 +26,7 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Return the report."""
         super().run(tmp, task_vars)
+        delete_pods()
         variables = Variables.of_task(self, task_vars)
         variables.check_nested()
         problem = ignored_pattern(variables, self._task)

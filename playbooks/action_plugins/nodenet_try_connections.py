@@ -12,6 +12,7 @@ from ansible.plugins.action import ActionBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
 from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.store import SurveyFiles
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import use_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
 
@@ -32,6 +33,7 @@ class ActionModule(ActionBase):
         result: dict[str, Any] = {"failed": True, "msg": "nodenet_connect is off for this host"}
         try:
             if variables.is_on("nodenet_connect"):
+                use_pod(self, variables, task_vars)
                 result = run_on_node(self, "metal.nodenet.connection_probe", {"request": request}, task_vars)
         except (AnsibleError, ValueError) as error:
             result = {"failed": True, "msg": str(error)}

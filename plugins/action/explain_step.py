@@ -40,6 +40,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_p
 from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_node_name
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.client import delete_pods
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import use_pod
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import print_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NODE_UNREACHABLE, error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import KUBE_PROXY, Variables, audit_options
@@ -71,6 +74,7 @@ class ActionModule(ActionBase):
                 result.update(question=progress.name,
                               unread=[{"node": node, "host": host} for node, host in unread.items()])
                 if not unread and not options["read"]:
+                    delete_pods()
                     result.update(_answer(progress))
                 progress.save()
         except (NetfilterError, ValueError, OSError) as error:
@@ -90,6 +94,8 @@ class ActionModule(ActionBase):
     def _start(self, options: dict[str, Any]) -> Progress:
         variables = Variables.of_task(self, self._variables)
         variables.check_nested()
+        # This refuses a wrong value also if no node is read.
+        wants_pod(Variables.of_task(self, self._variables).get)
         problem = ignored_pattern(variables, self._task)
         if problem:
             Display().warning(problem)
@@ -122,11 +128,13 @@ class ActionModule(ActionBase):
         return load_cluster(find_on_controller(self, name, value)) if name == "file" else value, []
 
     def _read(self, progress: Progress, node: str) -> dict[str, Any]:
+        has_pod = use_pod(self, Variables.of_task(self, self._variables), self._variables, node)
         result = self._run_on_node("node_audit", request=pack(state_request(progress.follower.question)))
         if result.get("failed"):
             reason = one_line(error_of(result))
             progress.responses[node] = Cause(NODE_UNREACHABLE if result.get("unreachable") else RUN_FAILED,
-                                             f"the node could not be read: {reason}", fix=NODE_UNREACHABLE.fix)
+                                             f"the node could not be read: {reason}",
+                                             fix=(RUN_FAILED if has_pod else NODE_UNREACHABLE).fix)
             return {"skipped": True, "msg": reason}
         progress.responses[node] = result["response"]
         if progress.probes:

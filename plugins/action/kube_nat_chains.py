@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.module_task import r
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import use_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Options, Variables
 
 display = Display()
@@ -37,7 +38,12 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         variables = Variables.of_task(self, task_vars)
-        return run_task(self._task, variables, lambda options: self._run_module(options, task_vars or {}))
+
+        def run_module(options: Options) -> dict[str, Any]:
+            use_pod(self, variables, task_vars)
+            return self._run_module(options, task_vars or {})
+
+        return run_task(self._task, variables, run_module)
 
     def _run_module(self, options: Options, variables: dict[str, Any]) -> dict[str, Any]:
         arguments, name_variables = dict(options.values), options.name_variables

@@ -55,6 +55,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import use_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import (
     SUSPICIOUS_INPUT,
     UNREACHABLE,
@@ -90,6 +91,7 @@ class ActionModule(ActionBase):
         recorder = Recorder(str(folder), host, "node_audit") if folder else None
         try:
             super().run(tmp, task_vars)
+            use_pod(self, self._variables, task_vars)
             with no_garbage_collection():
                 result = self._audit(self.validate_argument_spec(
                     argument_spec=_ARGUMENTS, mutually_exclusive=[("saves", "collect")])[1], host)

@@ -22,6 +22,7 @@ description:
     role, C(zone_eu_1a) for a zone, C(node_ready) and C(node_not_ready) for the condition C(Ready), and C(kubelet_1_36)
     for the minor version of the kubelet. Characters that Ansible does not allow in group names are replaced by
     underscores.
+  - A text in O(compose) is an expression. Any other value, such as V(false) or a number, is used as it is.
   - Names and labels in the cluster are never evaluated as templates.
 version_added: 0.1.0
 author:
@@ -224,7 +225,12 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
             self.inventory.add_host(name, group=self.inventory.add_group(self._sanitize_group_name(group)))
         strict = self.get_option("strict")
         known = self.inventory.get_host(name).get_vars()
-        self._set_composite_vars(self.get_option("compose"), known, name, strict=strict)
+        for variable, value in self.get_option("compose").items():
+            if isinstance(value, str):
+                self._set_composite_vars({variable: value}, known, name, strict=strict)
+            else:
+                # Ansible drops a value that is no expression, such as false.
+                self.inventory.set_variable(name, variable, value)
         self._add_host_to_composed_groups(self.get_option("groups"), {}, name, strict=strict)
         self._add_host_to_keyed_groups(self.get_option("keyed_groups"), {}, name, strict=strict)
 

@@ -17,6 +17,7 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import write_atomically
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import RUNTIME_RECORD
@@ -34,7 +35,7 @@ _LOCK_ATTEMPTS, _RETRY_SECONDS = 1000, 0.01
 def read_runtime_file(name: str) -> Mapping[str, Any]:
     """Return the content of a file; nothing if it does not exist or cannot be read."""
     try:
-        with open(_path(name), encoding="utf-8") as file:
+        with open(_path_to_read(name), encoding="utf-8") as file:
             return RUNTIME_RECORD.read(json.load(file), file.name)
     except (OSError, ValueError, StateError):
         return {}
@@ -90,6 +91,12 @@ def _lock(handle: int, name: str) -> None:
             raise StateError(f"{name} is already running in this network namespace")
         time.sleep(_RETRY_SECONDS)
     raise StateError(f"{_path(name)} cannot be locked. Stop the process that has this file open")
+
+
+def _path_to_read(name: str) -> str:
+    """Return the path of a file. A process in a pod reads that of its node, unless it has written its own."""
+    path = _path(name)
+    return path if os.path.exists(path) else node_path(path)
 
 
 def _path(name: str) -> str:

@@ -127,6 +127,11 @@ def test_variables_and_groups_can_be_composed(source: Source) -> None:
                                  "rack_none": ["node-1"], "rack____7___6___": ["node-2"]}
 
 
+def test_compose_keeps_values_that_are_no_expressions(source: Source) -> None:
+    values = {"ansible_become": False, "ansible_port": 2222, "nodenet_ignore": ["no-endpoints"]}
+    assert values.items() <= source.read(cluster="cluster.yml", compose=values)["_meta"]["hostvars"]["node-1"].items()
+
+
 def test_strict_decides_about_invalid_expressions(source: Source) -> None:
     options = {"cluster": "cluster.yml", "compose": {"rack": "nodenet_node.labels['example.com/rack']"}}
     hosts = source.read(**options)["_meta"]["hostvars"]

@@ -25,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
@@ -46,7 +47,8 @@ def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any
     context = RunContext(params, KUBE_NAT_CHAINS.tables)
     context.read_ahead()
     # The report describes the node as it is, whoever has chosen its options.
-    earlier = EarlierRuns(last_configuration(StateDir(params.state_dir), KUBE_NAT_CHAINS.name).params or {})
+    state_dir = StateDir(node_path(params.state_dir))
+    earlier = EarlierRuns(last_configuration(state_dir, KUBE_NAT_CHAINS.name).params or {})
     found = detect_ipvs(params, context, earlier, None) or KUBE_NAT_CHAINS.detect(params, context, earlier, None)
     warnings += map(text_of, found.warnings)
     if found.not_compared:

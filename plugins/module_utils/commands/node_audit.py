@@ -21,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.health import FELIX_HEALTH
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import LOCAL_SOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import PROXY_ANSWERS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.health_checks import ask_health_checks
@@ -94,7 +95,7 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         name, params = comparison.module.name, comparison.params
         by_source.setdefault(params.saves or "", []).append(comparison)
         if not params.saves and not request.states:
-            earlier = read_earlier_runs(StateDir(request.modules[name]["state_dir"]), name)
+            earlier = read_earlier_runs(StateDir(node_path(request.modules[name]["state_dir"])), name)
             kernel.facts[earlier_runs_fact(name)] = earlier.params, sorted(earlier.explicit)
     if request.workloads:
         kernel.facts[WORKLOADS.key] = request.workloads

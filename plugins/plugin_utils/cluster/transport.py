@@ -9,11 +9,12 @@ import json
 import ssl
 import tempfile
 import time
-from collections.abc import Callable, Iterator, Mapping
+from base64 import b64decode
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from ipaddress import ip_address
 from typing import Any
-from urllib.parse import unquote, urlsplit
+from urllib.parse import unquote, urlencode, urlsplit
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError, without_credentials
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
@@ -24,8 +25,13 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig i
 
 #: How often to repeat a request that the server refuses with the header ``Retry-After``, as kubectl does.
 _REFUSALS = 10
+_RETRY_SECONDS = 1
 #: Options of ``cluster_snapshot`` that are not for the connection.
 _READ_OPTIONS = ("kinds", "page_size", "timeout")
+
+
+class AlreadyExists(ApiError):
+    """An object with the name of the new one exists."""
 
 
 class KubeTransport:
@@ -63,6 +69,49 @@ class KubeTransport:
             else:
                 message = f"{path}: the response is incomplete: {error}"
             raise ApiError(status, hide_credentials(message, self._options)) from None
+
+    def send(self, method: str, path: str, body: Any, query: Mapping[str, str] | None = None) -> Any:
+        """Return the response to a request that is harmless if it arrives twice. Raises :class:`ApiError`."""
+        from kubernetes.dynamic.exceptions import DynamicApiError
+
+        for attempt in range(_REFUSALS):
+            try:
+                return json.loads(self._client.request(
+                    method, path, body=body, query_params=list((query or {}).items()), serialize=False,
+                    _request_timeout=(self._max_timeout, self._max_timeout)).data)
+            except DynamicApiError as error:
+                status, message = int(error.status or 0), hide_credentials(_message(error), self._options)
+                if status == 409 and _field(error.body, "reason") == "AlreadyExists":
+                    raise AlreadyExists(status, message) from None
+                # Requests that use the same quota at the same time get 409.
+                if status not in (409, 429, 503, 504):
+                    break
+            except Exception as error:  # Errors of credentials, TLS and the network have no common class.
+                status, message = 0, hide_credentials(_connection_error(error), self._options)
+                if attempt:
+                    break
+            time.sleep(_RETRY_SECONDS)
+        raise ApiError(status, f"{status} {message}" if status else message)
+
+    def websocket(self, path: str, query: Sequence[tuple[str, str]], protocol: str) -> Any:
+        """Return an open WebSocket, with the credentials and the proxy of other requests. Raises :class:`ApiError`."""
+        from websocket import WebSocketBadStatusException, create_connection
+
+        client = self._client.client
+        url = f"ws{client.configuration.host.removeprefix('http').rstrip('/')}{path}?{urlencode(query)}"
+        try:
+            logins = client.configuration.auth_settings().values()
+            headers = [*client.default_headers.items(), *((login["key"], login["value"]) for login in logins)]
+            return create_connection(
+                url, self._max_timeout, header=[f"{name}: {value}" for name, value in headers if value],
+                subprotocols=[protocol], suppress_origin=True, redirect_limit=0,
+                sslopt=_tls_options(client.configuration), **_proxy_options(client))
+        except WebSocketBadStatusException as error:
+            body = (getattr(error, "resp_body", None) or b"").decode(errors="replace")
+            status, message = error.status_code, f"{error.status_code} {_field(body, 'message') or body[:300]}"
+        except Exception as error:  # Errors of credentials, TLS and the network have no common class.
+            status, message = 0, _connection_error(error)
+        raise ApiError(status, hide_credentials(message, self._options))
 
     def close(self) -> None:
         """Close the connection. The next request opens a new one."""
@@ -154,6 +203,27 @@ def _proxy_login(url: str) -> dict[str, Any]:
     return {"proxy_headers": {"proxy_basic_auth": unquote(login)}} if login else {}
 
 
+def _tls_options(configuration: Any) -> dict[str, Any]:
+    """Return the TLS settings of the package kubernetes as options of the package websocket."""
+    options = {"ca_certs": configuration.ssl_ca_cert, "certfile": configuration.cert_file,
+               "keyfile": configuration.key_file, "server_hostname": configuration.tls_server_name}
+    return {**{name: value for name, value in options.items() if value},
+            **({} if configuration.verify_ssl else {"cert_reqs": ssl.CERT_NONE, "check_hostname": False})}
+
+
+def _proxy_options(client: Any) -> dict[str, Any]:
+    """Return the proxy that a client of the package kubernetes has chosen, as options of the package websocket."""
+    pool = client.rest_client.pool_manager
+    if not (getattr(pool, "proxy", None) or getattr(pool, "proxy_url", None)):
+        return {"http_no_proxy": ["*"]}
+    proxy = urlsplit(client.configuration.proxy)
+    login = (getattr(pool, "proxy_headers", None) or {}).get("proxy-authorization", "").removeprefix("Basic ")
+    # An empty list would be replaced by that of the environment.
+    return {"proxy_type": proxy.scheme, "http_proxy_host": proxy.hostname, "http_proxy_port": proxy.port or 80,
+            "http_proxy_auth": tuple(b64decode(login).decode().split(":", 1)) if login else None,
+            "http_no_proxy": ["invalid"]}
+
+
 def _connection_error(error: Exception) -> str:
     """Describe why there is no connection, and what to check."""
     # urllib3 wraps an error of the module ssl twice.
@@ -166,7 +236,12 @@ def _connection_error(error: Exception) -> str:
 
 def _message(error: Any) -> str:
     """Return the server's message in an exception of the client, whose own text has all headers."""
+    return _field(error.body, "message") or str(error.reason)[:300]
+
+
+def _field(body: Any, name: str) -> str:
+    """Return a field of the Status in the body of a response; empty if there is none."""
     try:
-        return str(json.loads(error.body)["message"])[:300]
+        return str(json.loads(body)[name])[:300]
     except (ValueError, KeyError, TypeError):
-        return str(error.reason)[:300]
+        return ""
