@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from support.builders import NEWEST, endpoint_slice, service
+from support.builders import NEWEST, endpoint_slice, kubernetes_node, service
 from support.node import Node, Result
 from support.programs import kube_proxy, running
 
@@ -149,3 +149,21 @@ def test_a_flushed_table_does_not_change_the_version(nft_node: Node) -> None:
     nft_node.iptables("-t", "filter", "-F")
     nft_node.iptables("-t", "filter", "-X")
     assert values(nft_node.module(**CLUSTER))["layout"] == NEWEST
+
+
+@pytest.mark.parametrize(("written", "differs"), [([], False), (["198.51.100.0/24"], True)])
+def test_the_default_node_port_address_of_a_stopped_proxy_in_nftables_mode_is_no_warning(
+    nft_node: Node, tmp_path: Path, written: list[str], differs: bool
+) -> None:
+    nft_node.add_interface("eth1", ["198.51.100.11/24"])
+    configuration = {"kind": "ConfigMap", "metadata": {"namespace": "kube-system", "name": "kube-proxy"},
+                     "data": {"config.conf": '{"mode": "nftables", "nodePortAddresses": null}'}}
+    cluster = tmp_path / "cluster.json"
+    cluster.write_text(json.dumps({"kind": "List", "items": [
+        configuration, kubernetes_node("node1", addresses=[{"type": "InternalIP", "address": "192.0.2.11"}]),
+        service(), endpoint_slice("10.244.1.5")]}))
+    options: dict[str, Any] = {"cluster": str(cluster), "remote_src": True, "node_name": "node1"}
+    assert nft_node.module(nodeport_addresses=written, **options)["changed"]
+    result = nft_node.module(check=True, **options)
+    assert result["changed"] == differs
+    assert differs or not [text for text in result["warnings"] if "nodeport_addresses" in text]

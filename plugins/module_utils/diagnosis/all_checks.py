@@ -11,6 +11,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks imp
     cluster_dns,
     conntrack_table,
     delivery,
+    dns_cache,
     dns_policies,
     egress,
     endpoints,
@@ -47,6 +48,7 @@ CHECKS = (
     felix_chains.CHECK,
     policy_sets.CHECK,
     dns_policies.CHECK,
+    dns_cache.CHECK,
     pod_links.CHECK,
     # That a pod is in no pool says more than that there is no route to it.
     egress.CHECK,

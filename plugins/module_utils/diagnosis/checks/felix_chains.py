@@ -43,9 +43,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values i
 UPLINK = interface_names("uplink")
 
 
-def forward_drop(view: NodeView, table: str, packets: Packets) -> Step | None:
+def forward_drop(view: NodeView, table: str, packets: Packets, hook: str = "FORWARD") -> Step | None:
     """Return the rule at which a table drops all these packets when the node forwards them; None if some pass."""
-    for base in (base for base in view.rules.hooks.get("FORWARD", ()) if base.table == table):
+    for base in (base for base in view.rules.hooks.get(hook, ()) if base.table == table):
         verdicts = Walk(view.rules, False).run(base, Branch(packets, steps=()))
         if all(verdict.name in (DROP, REJECT) for verdict in verdicts):
             return verdicts[0].branch.all_steps()[-1]
@@ -57,18 +57,22 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
     for table, prefix in calico_tables(view).items():
         chains = view.rules.models[table].chains
         yield from _unprogrammed(view, table, [pod for pod in pods if f"{prefix}fw-{pod.interface}" not in chains])
+        if f"{prefix}from-endpoint-mark" in chains:
+            # Beside IPVS, requests to Services pass INPUT, where Felix has another list of the pods.
+            yield from _unprogrammed(view, table, [pod for pod in pods if f"{prefix}fw-{pod.interface}" in chains],
+                                     "INPUT")
         if chains.get(f"{prefix}cidr-block"):
             yield from _covered_hosts(view, table, f"{prefix}cidr-block")
 
 
-def _unprogrammed(view: NodeView, table: str, pods: list[LocalPod]) -> Iterator[Finding]:
+def _unprogrammed(view: NodeView, table: str, pods: list[LocalPod], hook: str = "FORWARD") -> Iterator[Finding]:
     endpoints = stable_endpoints(view) if pods else {}
     for local in pods:
         # Felix needs a moment for a new pod. Without its Pod, only a ready endpoint shows that it is not new.
         if not (is_due(view, local.pod) if local.pod else local.address in endpoints and not view.workloads.pods):
             continue
         step = forward_drop(view, table, _packets(network_ranges(local.address), interface_names(local.interface),
-                                                  single(1)))
+                                                  single(1)), hook)
         if step and dispatch_chain(calico_name(step.chain)):
             subject = [local.title, *sorted(endpoints.get(local.address, ()))]
             old = old_chains(view, step)

@@ -132,14 +132,18 @@ class Routing:
     def __init__(self, network: Network, family: str) -> None:
         self.family = family
         self.links, self.sysctls = network.links, network.sysctls
-        self.routes = [route for route in network.routes[family] if not route.selector]
+        own = {route.network for route in network.routes[family] if route.type == "local"}
+        # With an own address as the gateway, as Cilium writes it, the kernel sends directly to the destination.
+        routes = [route._replace(gateway="") if f"{route.gateway}/32" in own and not route.multipath else route
+                  for route in network.routes[family]]
+        self.routes = [route for route in routes if not route.selector]
         self.stack = Links(network.links)
         self._rules = [(rule, list(_selectors(rule, self.stack.in_vrfs)))
                        for rule in network.rules[family] or _DEFAULT_RULES]
         #: Whether routes can depend on more than the destination.
         self.has_selectors = any(selectors for _rule, selectors in self._rules)
         self._table = lru_cache(maxsize=None)(
-            lambda table, suppressed: _Table((one for one in network.routes[family] if one.table == table), suppressed))
+            lambda table, suppressed: _Table((one for one in routes if one.table == table), suppressed))
 
     def look_up(self, branch: Branch, priority: int = 0) -> list[Branch]:
         """Return the packets with their routes. ``priority``: that of the first routing rule."""
