@@ -22,7 +22,7 @@ import pytest
 #: The version of the API server and its tools, and the default version of kube-proxy.
 KUBERNETES = os.environ.get("NODENET_KUBERNETES") or "1.34.3"
 FELIX = "calico-felix"
-#: ``{}`` is the version of Kubernetes.
+#: ``{}`` is the version of Kubernetes or Python.
 _PACKAGES = {
     "etcd": "etcd==3.4.16",
     "kube-apiserver": "kubernetes-server=={}",
@@ -32,6 +32,7 @@ _PACKAGES = {
     "kubeadm": "kubernetes-node=={}",
     "kubectl": "kubernetes-client=={}",
     "kubelet": "kubernetes-node=={}",
+    "python3": "python=={}",
 }
 #: All checkouts share the installed packages.
 _CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "metal.nodenet"
