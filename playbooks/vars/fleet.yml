@@ -5,10 +5,9 @@ fleet_dir: "{{ nodenet_dir | default((inventory_dir | default('~', true)) ~ '/.n
 fleet_plan_file: "{{ nodenet_plan | expanduser | realpath }}"
 fleet_state_dir: "{{ node_state_dir | default('/var/lib/nodenet') }}"
 fleet_persistence: "{{ node_persistence | default(true) | bool }}"
-fleet_source: "{{ fleet_source_variables | metal.nodenet.cluster_source }}"
 # One expression, because ansible-core 2.18 turns a template that gives none into an empty text. Only playbooks that
 # change nothing get the groups, with which they guess the cluster of a kubespray inventory.
-fleet_source_variables: >-
+fleet_source: >-
   {{ {'file': nodenet_cluster_file | default(none),
       'objects': nodenet_cluster_objects | default(none),
       'api': nodenet_cluster_api | default(none),
@@ -17,7 +16,7 @@ fleet_source_variables: >-
       'plan': fleet_input_plan,
       'snapshots': fleet_dir ~ '/snapshots',
       'groups': groups if fleet_reads_only | default(false) and not fleet_own_input else none,
-      'inventory_dir': inventory_dir | default(none)} }}
+      'inventory_dir': inventory_dir | default(none)} | metal.nodenet.cluster_source }}
 fleet_input_plan: "{{ fleet_plan_file if fleet_by_plan and nodenet_planned_input | default(false) | bool else '' }}"
 fleet_own_input: >-
   {{ fleet_snapshot.path is not defined and

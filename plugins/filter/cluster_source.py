@@ -11,11 +11,14 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.filter.read_plan import read_plan
 from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import is_kubespray, kubespray_api
+from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import as_literal
 
 
 def cluster_source(given: Mapping[str, Any]) -> dict[str, Any]:
     """Return the options of ``cluster_snapshot`` that select the source; none if there is no source."""
     source = {name: given[name] for name in ("file", "objects", "api") if given.get(name) is not None}
+    if "objects" in source:
+        source["objects"] = as_literal(source["objects"])
     if "file" in source:
         source["file"] = [os.path.realpath(os.path.expanduser(path)) for path in _paths(source["file"])]
     source = source or dict(given.get("inventory") or {})

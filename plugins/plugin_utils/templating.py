@@ -9,6 +9,7 @@ is undefined as a whole if one of its values is.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Mapping
 from typing import Any, TypeVar, cast
 
@@ -28,6 +29,11 @@ if not HAS_TRUST:
 def as_text(value: _Value) -> _Value:
     """Return a value for a variable, whose texts Ansible never evaluates as templates."""
     return value if HAS_TRUST else cast(_Value, wrap_var(value))
+
+
+def as_literal(value: Any) -> Any:
+    """Return a value that a filter can return. With a timestamp of YAML in it, 2.18 would turn it all into one text."""
+    return value if HAS_TRUST else json.loads(json.dumps(value, default=str))
 
 
 def evaluate(templar: Any, value: Any) -> Any:

@@ -87,6 +87,17 @@ def test_a_variable_with_an_undefined_part_is_not_ignored(tmp_path: Path, playbo
 
 
 @pytest.mark.slow
+def test_objects_in_a_variable_can_have_timestamps_and_unsafe_text(tmp_path: Path) -> None:
+    objects = cluster(["10.244.1.5"])["items"]
+    objects[0]["metadata"].update(creationTimestamp="TIME", annotations={"note": "TEXT"})
+    text = yaml.safe_dump({"nodenet_cluster_objects": objects})
+    (tmp_path / "vars.yml").write_text(
+        text.replace("TIME", "2026-01-02T03:04:05Z").replace("TEXT", "!unsafe '{{ mistyped }}'"))
+    run(OLDEST, tmp_path, "ansible-playbook", "-i", write(tmp_path / "hosts.yml", NO_NODE), "metal.nodenet.plan",
+        "-e", "@vars.yml").failed("1 services, sha256", "There is no network namespace")
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize("playbook", [path.stem for path in sorted(TOP.glob("playbooks/*.yml"))
                                       if path.stem != "demo_inventory"])
 def test_an_older_version_stops_a_playbook_before_its_first_play(tmp_path: Path, playbook: str) -> None:

@@ -52,14 +52,16 @@ def install(fleet: Fleet, host: str, version: str | None, has_newer: bool = Fals
     tools = fleet.folder / "tools"
     if not tools.exists():
         tools.mkdir()
-        for name, path in {path.name: path for top in ("/usr/bin", "/usr/sbin") for path in Path(top).iterdir()}.items():
+        programs = {path.name: path for top in ("/usr/bin", "/usr/sbin") for path in Path(top).iterdir()}
+        for name, path in programs.items():
             if not name.startswith("python"):
                 (tools / name).symlink_to(path)
     hidden = {os.path.realpath(path) for top in ("/usr/bin", "/usr/local/bin") for path in Path(top).glob("python*")}
     mounts = [f"mount --bind {folder}/os-release /etc/os-release",
               *(f"mount --bind /dev/null {path}" for path in hidden if os.path.exists(path) and not has_newer)]
+    script = "; ".join([*mounts, 'exec /bin/sh "$@"'])
     (folder / "sh").write_text(f'#!/bin/sh\necho "$2" | head -n 1 >>{folder}/commands\nPATH={folder}:{tools}\n'
-                               f"""exec unshare --mount /bin/sh -ec '{"; ".join(mounts)}; exec /bin/sh "$@"' sh "$@"\n""")
+                               f"""exec unshare --mount /bin/sh -ec '{script}' sh "$@"\n""")
     (folder / "sh").chmod(0o755)
     inventory = yaml.safe_load((fleet.folder / "inventory.yml").read_text())
     inventory["all"]["children"]["nodes"]["hosts"][host].update(
@@ -106,6 +108,19 @@ def test_prepare_goes_on_with_the_nodes_that_have_a_newer_python(fleet: Fleet) -
     run = fleet.playbook("prepare", "--limit=node1,node2").failed("the node has Python 3.6, but 3.9 or newer")
     assert run.count("failed") == {"node1": 0, "node2": 1}
     assert "net.ipv4.ip_forward" in (fleet.folder / "sysctl.conf").read_text()
+
+
+def test_cached_facts_do_not_hide_an_old_python(fleet: Fleet) -> None:
+    install(fleet, "node1", RHEL_8, has_newer=True)
+    fleet.write("play.json", [{"hosts": "node1", "gather_facts": False, "tasks": [
+        {"ansible.builtin.include_role": {"name": "metal.nodenet.persistence", "tasks_from": "healer"},
+         "vars": {"persistence_healer": "stopped"}}]}])
+    cache = {"ANSIBLE_CACHE_PLUGIN": "jsonfile", "ANSIBLE_CACHE_PLUGIN_CONNECTION": "facts", "ANSIBLE_PIPELINING": "1"}
+    for _run in ("first", "with cached facts"):
+        done = subprocess.run(["ansible-playbook", "-i", "inventory.yml", "play.json"], cwd=fleet.folder, text=True,
+                              env={**os.environ, **cache}, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+        assert done.returncode == 0, done.stdout + done.stderr
+        assert list((fleet.folder / "facts").iterdir())
 
 
 def test_a_delegated_task_uses_the_newer_python_of_its_node(fleet: Fleet) -> None:

@@ -132,6 +132,12 @@ install_collections() {
     printf '%s\n' "$required" >"$installed"
 }
 
+# For tests/integration/test_ansible_versions.py, so that the tests need no network access.
+install_old_ansible() {
+    case $what in test) versions=2.18 ;; slow) versions="2.18 2.16" ;; *) return 0 ;; esac
+    for version in $versions; do "$VENV/bin/python" "$top/tests/tools/other_ansible.py" "$version" >/dev/null; done
+}
+
 # Ansible finds this checkout because of ANSIBLE_COLLECTIONS_PATH=$VENV/collections, Python because of the .pth file.
 link_checkout() {
     link=$VENV/collections/ansible_collections/metal/nodenet
@@ -151,6 +157,7 @@ case $what in
         install_debian_packages
         install_python_packages
         install_collections
+        install_old_ansible
         unpack_node_packages
         link_checkout
         ;;

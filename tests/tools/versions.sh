@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Tests the collection with other versions than those of this machine:
 #
+#   oldest       the oldest supported ansible-core. Runs the demo, and tests of the playbooks, roles and modules
 #   controller   the newest ansible-core, with the Python of Debian 13. Runs unit tests and tests of plugins with
 #                ansible-playbook, in a container without network access. Then builds an execution environment, and
 #                runs the demo in it
@@ -18,6 +19,22 @@ environment=localhost/nodenet-environment:$controller
 mounted=/collections/ansible_collections/metal/nodenet
 
 section() { printf '\n=== %s\n' "$1"; }
+
+# Other tests expect the wording of newer versions in Ansible's own messages.
+test_oldest_ansible() (
+    PYTHONPATH=$(python "$top/tests/tools/other_ansible.py" 2.18)
+    export PYTHONPATH
+    "$top/tests/tools/check.sh" demo
+    cd "$top/tests/integration"
+    pytest -q -n 2 --dist worksteal ../unit/plugin_utils/test_settings.py test_fleet_ci.py \
+        test_fleet_apply.py::test_plan_apply_verify_heal_restore_roll_back_and_remove \
+        test_fleet_apply.py::test_probes_run_on_the_node_or_the_controller \
+        test_explain.py::test_the_playbook_with_live_unreachable_and_saved_nodes \
+        test_fleet_workloads.py::test_the_archive_of_a_cluster_has_its_faults_but_no_secrets \
+        test_roles.py::test_prerequisites_set_and_keep_the_sysctls \
+        test_follow_role.py::test_without_systemd_the_suggested_command_works \
+        test_molecule_guards.py::test_the_users_variables_apply_except_those_that_lead_to_real_machines
+)
 
 # Run a shell command in a container with this checkout, read-only, and the Python packages.
 in_container() {
@@ -57,6 +74,8 @@ build_environment() {
     rm -rf "$context"
 }
 
+section 'the oldest ansible-core'
+test_oldest_ansible
 mkdir -p "$packages"
 # two lines, see build.sh
 mapfile -t image < <("$top/molecule/shared/image/build.sh" "$controller")

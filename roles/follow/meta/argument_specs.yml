@@ -91,7 +91,7 @@ argument_specs:
       follow_python:
         description:
           - Path of the Python interpreter that runs the service, version 3.9 or newer. By default, the interpreter that
-            Ansible uses on the node.
+            Ansible uses on the node, or the newest installed one if that is older.
         type: str
         default: ""
       follow_service_manager:

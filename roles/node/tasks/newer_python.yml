@@ -10,3 +10,9 @@
   ansible.builtin.set_fact:
     ansible_python_interpreter: "{{ node_found_python.path }}"  # noqa: var-naming[no-role-prefix]
   when: node_found_python.path | length > 0
+
+- name: Note in the cached facts that a later run must look again
+  ansible.builtin.set_fact:
+    node_has_old_python: true
+    cacheable: true
+  when: node_found_python.path | length > 0

@@ -43,7 +43,7 @@ argument_specs:
       persistence_python:
         description:
           - Path of the Python interpreter that runs the agent, version 3.9 or newer. By default, the interpreter that
-            Ansible uses on the node.
+            Ansible uses on the node, or the newest installed one if that is older.
         type: str
         default: ""
       persistence_unit_dir:
