@@ -12,8 +12,17 @@ import json
 import socket
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import audit_node
 from ansible_collections.metal.nodenet.plugins.modules import nftables_readiness, packet_trace
-from support.audits import alarms, audit_live, audit_saved
+from support.audits import (
+    alarms,
+    audit_live,
+    audit_request,
+    audit_saved,
+    changes_between,
+    late_changes_explain,
+    with_changes,
+)
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.programs import kube_proxy
 
@@ -100,7 +109,8 @@ def test_the_rules_are_those_of_the_running_kube_proxy(old_node, tmp_path, answe
 
 
 @pytest.mark.parametrize(("protocols", "configuration"), [
-    (ALL, {}), (NOT_TCP, {}), (NOT_TCP, {"nodePortAddresses": ["primary", "localhost"]})])
+    (ALL, {}), pytest.param(NOT_TCP, {}, marks=pytest.mark.slow),
+    pytest.param(NOT_TCP, {"nodePortAddresses": ["primary", "localhost"]}, marks=pytest.mark.slow)])
 def test_saved_rules_tell_the_gate_and_the_listener(old_node, tmp_path, protocols, configuration):
     add_rejects(old_node, protocols)
     saved, items = tmp_path / "node1.nft", objects(**configuration)
@@ -127,6 +137,28 @@ def test_a_new_node_gets_these_rules_only_if_version_or_configuration_are_known(
         old_node.exec("nft", "flush", "ruleset")
         old_node.four_ways(lambda: ruleset(old_node), mode="nftables", **cluster(tmp_path, items), **options)
         assert lines_of(old_node) == expected
+
+
+@pytest.mark.slow
+def test_a_node_port_that_came_during_the_audit_is_no_drift(old_node, tmp_path):
+    add_rejects(old_node)
+    (tmp_path / "node1.nft").write_text(ruleset(old_node))
+    before = objects(protocols=["tcp"])
+    request = with_changes(audit_request(before, saves=str(tmp_path / "node1")), [])
+    assert late_changes_explain(audit_node(request), changes_between(before, objects()))
+
+
+@pytest.mark.slow
+def test_a_rollback_restores_the_rules_with_their_counters(old_node, nft_agent, tmp_path):
+    add_rejects(old_node)
+    before = lines_of(old_node)
+    with kube_proxy(old_node, tmp_path, pages("v1.38.0", 0)):
+        nft_agent.armed()
+        options = {**cluster(tmp_path, objects()), **nft_agent.options}
+        assert old_node.module(takeover=True, guard="run-1", **options)["changed"]
+    assert "localhost" not in ruleset(old_node)
+    assert nft_agent.guard("rolled_back", "run-1")["changed"]
+    assert lines_of(old_node) == before
 
 
 def test_a_table_without_these_rules_stays_as_it_is(old_node, tmp_path):

@@ -39,6 +39,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO,
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of, parse_address
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -118,7 +119,8 @@ def facts(params: ProxyParams, node: NodeState) -> object:
     """Return what the result of a run depends on besides parameters and rules. Does not read the cluster."""
     return [_node_addresses(params.node_addresses, node), _tcp_be_liberal(params.tcp_be_liberal, node),
             node.hostname(), other_proxies(node), replaced_mode(mode_named(params.mode), node) is not None,
-            params.localhost_gate]
+            # Without kube-proxy, the gate follows from the rules.
+            params.localhost_gate if node.programs(PROXY_PROGRAMS) else None]
 
 
 def review(found: Detection[ProxyParams], context: RunContext, plans: Sequence[DataplanePlan]) -> dict[str, Any]:
