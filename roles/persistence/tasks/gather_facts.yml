@@ -2,8 +2,8 @@
 - name: Detect the service manager and the Python interpreter
   # Cached facts do not prove that an old interpreter can run Ansible's modules.
   when: >-
-    ansible_facts.service_mgr is not defined or ansible_facts.python is not defined or node_found_python is not defined
-    and (node_has_old_python is defined or ansible_facts.python.version.minor | default(9) < 9)
+    ansible_facts.service_mgr is not defined or ansible_facts.python is not defined
+    or node_has_old_python is defined or ansible_facts.python.version.minor | default(9) < 9
   block:
     - name: Detect the service manager and the Python interpreter
       ansible.builtin.setup:
