@@ -67,8 +67,7 @@ def test_vpn_with_rules_that_only_nft_can_show(tmp_path):
             add rule ip nat vpn meta mark & 0x00ff0000 == 0x00040000 counter masquerade
             add rule ip nat POSTROUTING counter jump vpn""")
         assert_services_work(wired)
-        assert [text.partition(" has rules that only nft can show")[0] for text in alarms(wired, items)] == [
-            f"warning warning: ipv4: table `{table}'" for table in ("nat", "filter")]
+        assert not alarms(wired, items)
 
 
 @pytest.mark.parametrize("proxy", PROXIES)

@@ -30,7 +30,7 @@ add rule ip filter INPUT meta l4proto sctp ct state new jump vpn comment native
 add rule ip nat POSTROUTING meta mark 0x40000 masquerade comment native
 add rule ip6 filter OUTPUT meta skuid 5 accept comment native
 """
-NATIVE_WARNING, BACKEND_WARNING = "has rules that only nft can show", "also has chains of Kubernetes or Calico"
+BACKEND_WARNING = "also has chains of Kubernetes or Calico"
 
 
 def load_other_backend(one: Node, text: str) -> None:
@@ -59,7 +59,7 @@ def test_a_module_writes_and_removes_its_rules_beside_native_ones(nft_node: Node
     before = ruleset(nft_node)
     result = nft_node.module(**INLINE)
     assert not result.get("failed") and not result["changed"], result
-    assert [text for text in result["warnings"] if "`filter' " + NATIVE_WARNING in text and "FORWARD" in text]
+    assert "only nft" not in str(result.get("warnings"))
     assert nft_node.module(**MOVED)["changed"] and "10.244.9.9" in ruleset(nft_node)
     assert nft_node.module(state="absent")["changed"] and "KUBE-" not in ruleset(nft_node)
     assert nft_node.module(**INLINE)["changed"]
@@ -143,7 +143,7 @@ def test_the_healer_repairs_a_flush_and_nothing_else(nft_agent: Agent) -> None:
     assert nft_agent.ok("heal") == ""
     one.exec("nft", "flush chain ip nat KUBE-SERVICES")
     log = nft_agent.ok("heal")
-    assert NATIVE_WARNING in log and BACKEND_WARNING in log
+    assert BACKEND_WARNING in log
     assert ruleset(one) == before and native_rules(one) == native
 
 
@@ -169,16 +169,19 @@ def test_follow_warns_and_goes_on_also_after_a_restart(tmp_path, backend: str, n
         api.put(endpoint_slice(address))
         program.wait(lambda: address in (ruleset(one) if backend == "nft" else one.save("ipv4")))
 
-    warning = "`nat' " + NATIVE_WARNING if neighbour == "native" else BACKEND_WARNING
+    # Native rules are no reason for a warning.
+    warning, count = ("only nft", 0) if neighbour == "native" else (BACKEND_WARNING, 1)
     with node(backend) as one, followed_cluster(agent := Agent(one, tmp_path), CLUSTER, sync_period=0.2) as api:
         with follower(agent) as program:
             move_endpoint("10.244.9.1")
             native = add_native_rules(one) if neighbour == "native" else load_other_backend(one, EMPTY_CHAINS) or []
-            program.wait_for_log(warning)
+            if count:
+                program.wait_for_log(warning)
             move_endpoint("10.244.9.2")
         with follower(agent) as program:
             move_endpoint("10.244.9.3")
-            program.wait_for_log(warning, 2)
+            if count:
+                program.wait_for_log(warning, 2)
             move_endpoint("10.244.9.4")
         assert "NOT updated" not in program.log and "missing" not in program.log
-        assert program.log.count(warning) == 2 and native_rules(one) == native
+        assert program.log.count(warning) == 2 * count and native_rules(one) == native

@@ -21,3 +21,4 @@ import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.addition
 import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply
 import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.dataplane
 import ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows
+import ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_mixed

@@ -9,6 +9,7 @@ The node's own rules stand in for the objects. So they are not compared, but oth
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
@@ -34,13 +35,19 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.programme
     programmed_ports,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import merge_backends
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.native_tables import undecoded_chains
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.nft_tables import NFT_TABLES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+
+_NOT_SHOWN = ("iptables-save cannot show {} because of native rules, and nft does not list all details. "
+              "metal.nodenet.collect saves all that an audit needs")
 
 
 def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Finding]] | None:
@@ -53,13 +60,14 @@ def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[RunResult
 
 def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Finding]] | None:
     if not isinstance(comparison.params, ProxyParams):
-        reason = _lacking_calico_rules(comparison, node)
+        reason = _lacking_calico_rules(comparison, node) or _converted_calico_rules(comparison, node)
         return (RunResult(not_compared=reason), []) if reason else None
     objects, params = comparison.objects, comparison.params
     kinds = [] if objects is None or params.allow_empty else missing_kinds(objects, ("Service", "EndpointSlice"))
     reasons = [*([describe_missing("the input", kinds, objects or ())] if kinds else ()),
                *filter(None, [] if mode_of_rules(node).table else [
-                   _lacking_rules(node, ("nat", "filter") if node.virtual_servers() else TABLES)])]
+                   _lacking_rules(node, ("nat", "filter") if node.virtual_servers() else TABLES),
+                   _undecoded_rules(node)])]
     if not reasons:
         return None
     ports = programmed_ports(node)
@@ -108,6 +116,25 @@ def _lacking_rules(node: NodeState, tables: Sequence[str]) -> str:
         return f"{error}. metal.nodenet.collect saves all that an audit needs"
     missing = [name for name in tables if name not in found]
     return f"{node.bundle} lacks the iptables table {' and '.join(missing)} of this node" if missing else ""
+
+
+def _saved_dumps(node: NodeState) -> Iterator[Dump]:
+    for family in FAMILIES:
+        with suppress(BackendError):
+            yield from node.dumps(family).values()
+
+
+def _undecoded_rules(node: NodeState) -> str:
+    """Return which rules of kube-proxy only the listing of nft has, and not completely; empty if there are none."""
+    chains = [chain for dump in _saved_dumps(node) for chain in undecoded_chains(dump, TABLES, "KUBE-")]
+    return _NOT_SHOWN.format(f"the chain {one_line(chains[0])}") if chains else ""
+
+
+def _converted_calico_rules(comparison: Comparison, node: NodeState) -> str:
+    """Return a reason not to compare if only the listing of nft has Calico's chains. It lacks the names of ipsets."""
+    return next((_NOT_SHOWN.format(f"Calico's chains in the table {name}") for dump in _saved_dumps(node)
+                 for name in comparison.module.tables if name in dump.converted_tables
+                 and any(chain.startswith("cali-") for chain in dump.tables[name].chains)), "")
 
 
 def _missing_services(cluster: Cluster, ports: Mapping[str, Sequence[ProgrammedPort]]) -> Iterator[Finding]:

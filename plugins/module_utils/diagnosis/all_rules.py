@@ -40,14 +40,16 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) 
     network, native = node.read(NETWORK), node.native_tables(family)
     if not node.has(NETWORK) and not native:
         node.tools(family)
-    listed = [name for kind, name in native if kind == NFT_FAMILIES[family]]
-    tables: dict[str, Table | NftTable] = dict(read_node_rules(node, family, native_tables=listed).tables)
+    of_iptables = read_node_rules(node, family)
+    tables: dict[str, Table | NftTable] = dict(of_iptables.tables)
     notes = []
     for kind, name in native:
         try:
             table = node.table(kind, name)
         except NetfilterError as error:
             notes.append(f"The nftables table {kind} {name} is not evaluated: {one_line(error)}")
+            continue
+        if kind == NFT_FAMILIES[family] and name in of_iptables.native:
             continue
         if table is not None and (kind, name) == (NFT_FAMILIES[family], TABLE):
             tables[TABLE] = table.without_clients()
@@ -64,7 +66,7 @@ def read_all_rules(node: NodeState, family: str, addresses: Sequence[str] = ()) 
         addresses = [*addresses, *([one for found in node.link_addresses().values() for one in found]
                                    or [split_key(key)[1] for key in servers])]
     own = Addresses.of_node(node, family, addresses, routing)
-    rules = RuleSet(family, tables, own, partial(_find_set, node), routing, servers)
+    rules = RuleSet(family, tables, own, partial(_find_set, node), routing, servers, of_iptables.native)
     if not routing and not node.is_live and node.has(INTERFACES):
         rules.saved_interfaces = union(map(interface_names, node.read(INTERFACES)))
     return rules, notes
@@ -83,6 +85,8 @@ def missing_parts(node: NodeState, rules: RuleSet) -> Iterator[str]:
     with suppress(BackendError):
         dumps = list(node.dumps(rules.family).values())
         texts = [dump.text for dump in dumps]
+        yield from (f"The table {name} is read from the listing of nft, which shows some matches of iptables only "
+                    "approximately" for dump in dumps for name in sorted(dump.converted_tables))
         if len(dumps) == 1 and not node.has(NETWORK):
             # Only saved files need this.
             from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import legacy_advice

@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, UNKNOWN, WORKS, Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import local_pods
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.iptables_view import IptablesView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
@@ -88,6 +89,11 @@ def _family_findings(view: NodeView, summary: Summary) -> list[Finding]:
         checks = [check for check in checks if not check.needs_pod_routes]
         if has_services:
             findings = [NOT_DIAGNOSED.finding(f"delivery is not checked, because no {view.family} route leads to pods")]
+
+    for name, part in view.rules.native.items():
+        if part.listing.is_dormant and "KUBE-SERVICES" in part.listing.chains:
+            finding = BLOCKED.finding(f"the {view.family} table {name} is switched off (flags dormant)")
+            findings.append(finding._replace(fix="Switch it on with nft add table, and check who has set the flag"))
 
     def findings_of(check: Check) -> Iterator[Finding]:
         for result in check.of_family(view) if check.of_family else ():

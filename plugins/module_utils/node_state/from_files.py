@@ -9,6 +9,7 @@ import os
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
+from functools import partial
 from typing import Any, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import (
@@ -22,10 +23,20 @@ from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal impor
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, SaveFormatError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import IptablesTools
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import BACKENDS, base_name
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import (
+    BACKENDS,
+    LEGACY,
+    NFT,
+    base_name,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipsets import read_ipsets
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.iptables import read_iptables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.native_tables import (
+    with_missing_tables,
+    with_placeholders,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import SavedRules, saved_tools
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.all_parts import PARTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part, SavedFile
@@ -94,10 +105,22 @@ class SavedState(NodeState):
         for backend in ("", *BACKENDS):
             suffix = f"{base_name(family)}-{backend}-save" if backend else plain
             found += [SavedRules(file.title, *rules, backend) for file in self._files.get(suffix, ())
-                      if (rules := self._read(file, suffix, read_iptables))]
+                      if (rules := self._read(file, suffix, partial(self._read_iptables, family, backend)))]
         if not found:
             raise self._missing(plain)
         return saved_tools(family, found, self._advice(plain), self.warnings)
+
+    def _read_iptables(self, family: str, backend: str, text: str, skipped: list[int]) -> tuple[Dump, str] | None:
+        """Return the result of ``read_iptables``, completed with the listing of nft."""
+        listings: Mapping[str, str] = {}
+        # Whoever needs the listing reports its errors.
+        with suppress(BackendError, SaveFormatError):
+            listings = {} if backend == LEGACY else self._content(RULESET_FILE)
+        text = with_missing_tables(text, family, listings)
+        rules = read_iptables(text, skipped)
+        if rules and (backend == NFT or "(nf_tables)" in text):
+            return with_placeholders(rules[0], family, listings), rules[1]
+        return rules
 
     def _content(self, saved: SavedFile) -> Any:
         def read() -> Any:

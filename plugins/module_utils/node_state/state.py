@@ -139,7 +139,7 @@ class NodeState:
         """Return family and name of the nftables tables that packets meet, except those that iptables shows."""
         try:
             shown = {name for backend, dump in self.dumps(family).items() if backend == NFT or not self.has(NETWORK)
-                     for name in dump.tables if not any(f"`{name}'" in text for text in dump.notices)}
+                     for name in dump.tables if name not in dump.native_tables}
         except BackendError:
             shown = set()
         return [(kind, name) for kind, _blank, name in (one.partition(" ") for one in self.all_tables())

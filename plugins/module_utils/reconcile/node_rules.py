@@ -5,28 +5,49 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Iterable
+from typing import TYPE_CHECKING
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
     merge_backends,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Tables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
 
+if TYPE_CHECKING:
+    from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_mixed import NativePart
 
-def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = (),
-                    native_tables: Collection[str] = ()) -> RuleSet:
-    """Return the iptables rules of all programs; none on a node without iptables. Raises ``NetfilterError``.
 
-    ``native_tables``: see ``merge_backends``.
-    """
+def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = ()) -> RuleSet:
+    """Return the iptables rules of all programs; none on a node without iptables. Raises ``NetfilterError``."""
     try:
-        tables: Tables = merge_backends(node.dumps(family), native_tables)
+        tables: Tables = merge_backends(node.dumps(family))
+        native = native_parts(node, family)
     except BackendError as error:
         if not error.missing:
             raise
-        tables = {}
-    return RuleSet(family, tables, Addresses.of_node(node, family, addresses), lambda name: node.all_sets().get(name))
+        tables, native = {}, {}
+    return RuleSet(family, tables, Addresses.of_node(node, family, addresses), lambda name: node.all_sets().get(name),
+                   native=native)
+
+
+def native_parts(node: NodeState, family: str, backend: str = NFT) -> dict[str, NativePart]:
+    """Return the native rules and chains in the tables of a backend. Without ``nft``, their effects are unknown."""
+    dump = node.dumps(family).get(NFT) if backend == NFT else None
+    if dump is None or not dump.native_tables:
+        return {}
+    # Few nodes need this. See agent/imports.py.
+    from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_mixed import NativePart
+    parts = {}
+    for name in dump.native_tables.intersection(dump.tables):
+        try:
+            listing = node.table(family, name)
+        except NetfilterError:
+            listing = None
+        parts[name] = NativePart(dump.tables[name], listing or EMPTY_TABLE)
+    return parts

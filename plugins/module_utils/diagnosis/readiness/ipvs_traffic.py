@@ -73,7 +73,7 @@ def _without_ipvs(view: IpvsView, node: NodeState) -> RuleSet:
         one for one in rules.routing.routes if IPVS_INTERFACE not in one.interfaces]}), family)
     addresses = Addresses.of(family, {name: [one for one in found if family_of(one) == family]
                                       for name, found in node.link_addresses().items() if name in links})
-    return RuleSet(family, {**rules.tables, **tables}, addresses, rules.find_set, routing)
+    return RuleSet(family, {**rules.tables, **tables}, addresses, rules.find_set, routing, native=rules.native)
 
 
 def _traffic(before: IpvsView, after: NodeView) -> Iterator[Finding]:

@@ -41,6 +41,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
     chains_after,
     plan_family,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import native_parts
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.affected import Destination
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classes import Shares
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.difference import (
@@ -195,7 +196,8 @@ def _check(switch: Switch) -> Iterator[Finding]:
     for current in switch.context.rules():
         family = current.tool.family
         rules = RuleSet(family, current.dump.tables, Addresses.of_node(switch.node, family),
-                        lambda name: switch.node.all_sets().get(name))
+                        lambda name: switch.node.all_sets().get(name),
+                        native=native_parts(switch.node, family, current.tool.backend))
         yield from traffic_findings(rules, switch.cluster, switch.options, switch.services[family])
 
 

@@ -19,13 +19,20 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
     ToolError,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
+    CHAIN_PREFIXES,
     chain_policies,
-    delete_rules,
-    rules_by_handle,
+    has_chain,
+    has_native_rule,
+    is_switched_off,
+    native_chains,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, chain_lines
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import (
+    Dump,
+    chain_lines,
+    native_notice,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
 
 NFT = "nft"
@@ -87,8 +94,27 @@ class Iptables:
         """
         self._not_shown = []
         dump = self._save_shown() or self._save_by_table()
+        if self.backend == NFT:
+            dump = self._with_native_rules(dump)
         self.check(dump, tables)
         return dump
+
+    def _with_native_rules(self, dump: Dump) -> Dump:
+        """Replace the native rules that the commands have printed, because their texts can be wrong."""
+        listings = {block.partition("\n")[0]: block for block in ("\n" + dump.text).split("\n*")}
+        tables = [table for table in _TABLES if table in listings]
+        chains = [(table, chain) for table in tables
+                  for chain in native_chains(self.family, table, listings[table], self.version)
+                  if (table, chain) not in self._not_shown]
+        native = {table for table, _chain in chains} | {name for name in tables if is_switched_off(self.family, name)}
+        if not native:
+            return dump
+        self._not_shown += chains
+        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import (
+            with_placeholders,
+        )
+        return Dump(with_placeholders(self.family, dump, chains, self.version),
+                    [*dump.notices, *map(native_notice, sorted(native))])
 
     def _save_shown(self, *options: str) -> Dump | None:
         """Run ``iptables-save``. Return None if it cannot show a table that can be read chain by chain."""
@@ -100,7 +126,7 @@ class Iptables:
                 return None
             raise
         dump = Dump(result.stdout, (line.lstrip("# ") for line in result.stderr.splitlines() if line.strip()))
-        return None if can_read_chains and any(map(_INCOMPATIBLE.search, dump.notices)) else dump
+        return None if can_read_chains and dump.native_tables else dump
 
     def _save_by_table(self) -> Dump:
         dumps = [self._save_shown("-t", table) or self._save_by_chain(table)
@@ -114,11 +140,7 @@ class Iptables:
         text = "".join(self._list_chains(table, names[start:start + _LISTED_AT_ONCE])
                        for start in range(0, len(names), _LISTED_AT_ONCE))
         declarations = "".join(f":{name} {policies[name]} [0:0]\n" for name in names)
-        not_shown = [chain for name, chain in self._not_shown if name == table]
-        where = f", in chain {', '.join(not_shown[:3])}" if not_shown else ""
-        return Dump(f"*{table}\n{declarations}{text}COMMIT\n", [
-            f"{self.family}: table `{table}' has rules that only nft can show{where}. The table is read chain by "
-            "chain, which is slower. Create these rules with iptables, or move them to a table of their own"])
+        return Dump(f"*{table}\n{declarations}{text}COMMIT\n", [native_notice(table)])
 
     def _list_chains(self, table: str, chains: Sequence[str]) -> str:
         """Return the rules of chains as ``iptables-save`` would."""
@@ -169,18 +191,28 @@ class Iptables:
                 raise
             return self._read_from_kernel(table, chain) if self.backend == NFT else None
         start = f"-A {chain} "
-        return [line[len(start):] for line in lines if line.startswith(start)]
+        rules = [line[len(start):] for line in lines if line.startswith(start)]
+        is_suspect = (table, chain) in self._not_shown or not chain.startswith(CHAIN_PREFIXES)
+        if self.backend == NFT and is_suspect and not position and has_native_rule(
+                self.family, table, chain, self.version):
+            from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import corrected
+            return corrected(self.family, table, chain, rules, self.version)
+        return rules
 
     def _read_from_kernel(self, table: str, chain: str) -> list[str] | None:
-        rules = rules_by_handle(self.family, table, chain)
-        return None if rules is None else list(rules.values())
+        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import rules_by_handle
+        rules = list(rules_by_handle(self.family, table, chain).values())
+        return rules if rules or has_chain(self.family, table, chain) else None
 
     def restore(self, text: str) -> None:
         """Run ``iptables-restore --noflush``, which commits each table atomically. Raises ``ToolError``."""
         # -w and the timeout must be separate arguments.
         argv = [self._restore, "-w", str(self._lock_timeout), "--noflush"]
         # An audit writes nothing. See agent/imports.py.
-        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_edits import split_input
+        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_edits import (
+            delete_rules,
+            split_input,
+        )
         delete_before, text, delete_after = split_input(self.family, text, self._not_shown)
         delete_rules(self.family, delete_before)
         try:
@@ -221,8 +253,9 @@ def check_complete(dump: Dump, tables: Sequence[str], tool: str) -> None:
     for notice in dump.notices:
         match = _INCOMPATIBLE.search(notice)
         if match and match.group(1) in tables:
-            raise SaveFormatError(f"{tool} cannot show all rules of table {match.group(1)} ({notice}). They were "
-                                  "created with nft. Remove them, or create them with iptables")
+            raise SaveFormatError(f"{tool} cannot show table {match.group(1)}, because nft or a VPN has added rules to "
+                                  f"it ({notice}). Use metal.nodenet.collect, which reads such a table, or also save "
+                                  "the output of nft list ruleset")
 
 
 def _failed_lines(lines: Sequence[str], line: int | None) -> tuple[str, list[str]]:

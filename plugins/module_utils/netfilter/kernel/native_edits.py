@@ -9,13 +9,26 @@ position would hit a foreign rule if the chain has just changed. So these jumps 
 
 from __future__ import annotations
 
-from collections.abc import Collection
+import errno
+from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
+    RULE_CHAIN,
+    RULE_HANDLE,
     RuleHandle,
-    rules_by_handle,
+    name_attribute,
+    table_request,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import rules_by_handle
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
+    NETLINK_NETFILTER,
+    Netlink,
+    attribute,
+)
+
+_DELETE_RULE = 0xA08
 
 
 class SplitInput(NamedTuple):
@@ -37,9 +50,22 @@ def split_input(family: str, text: str, chains: Collection[tuple[str, str]]) -> 
         for table, chain in chains:
             if block.startswith(f"*{table}\n") and f"\n-D {chain} " in block:
                 lines = blocks[number].split("\n")
-                blocks[number] = "\n".join(_split_chain(lines, chain, rules_by_handle(family, table, chain) or {},
+                blocks[number] = "\n".join(_split_chain(lines, chain, rules_by_handle(family, table, chain),
                                                         before, after))
     return SplitInput(before, "\nCOMMIT\n".join(blocks), after)
+
+
+def delete_rules(family: str, handles: Sequence[RuleHandle]) -> None:
+    """Delete rules. Raises ``NetfilterError``."""
+    for table, chain, number in handles:
+        try:
+            with Netlink(NETLINK_NETFILTER) as link:
+                link.transaction(_DELETE_RULE, table_request(family, table) + name_attribute(RULE_CHAIN, chain)
+                                 + attribute(RULE_HANDLE, number.to_bytes(8, "big")))
+        except OSError as error:
+            if error.errno != errno.ENOENT:
+                raise NetfilterError(f"{family} table {table}: a jump in chain {chain} cannot be deleted: "
+                                     f"{error}") from None
 
 
 def _split_chain(lines: list[str], chain: str, rules: dict[RuleHandle, str], before: list[RuleHandle],

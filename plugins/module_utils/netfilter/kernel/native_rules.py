@@ -1,52 +1,58 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Read chains of the nft backend over netlink, if ``iptables`` cannot show them because ``nft`` has added a rule.
+"""Find native rules in the tables of the nft backend: those that ``nft`` or a VPN has written, and not ``iptables``.
 
-Only simple jumps, such as those of kube-proxy and Felix, get their real text. Every other rule gets a placeholder, so
-that a plan knows its position and the chain that it leads to. ``iptables-restore`` rejects a placeholder.
+``iptables-save`` refuses a table with some of them. Others it prints wrongly, without a warning: ``ip saddr @bad drop``
+becomes ``-j DROP``. So each native rule gets a placeholder, which tells a plan its position and the chain that it leads
+to. ``iptables-restore`` rejects a placeholder.
 """
 
 from __future__ import annotations
 
 import errno
+import re
 import socket
 import struct
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, SaveFormatError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import SaveFormatError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
     Netlink,
     attribute,
     attributes,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import quote
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 
 #: Prefixes of the chains of Kubernetes and Calico.
 CHAIN_PREFIXES = ("KUBE-", "cali-")
-
-_PLACEHOLDER = "-m nft --handle "
-#: The target of a placeholder whose effect is unknown.
-_UNKNOWN_TARGET = "NFT"
-_BUILT_IN = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
+BUILT_IN = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
+#: Finds the end of a placeholder. Conditions that are known can precede it.
+is_placeholder = re.compile(r"-m nft --handle \d+ -j \S+$").search
 
 # Constants of linux/netfilter/nf_tables.h.
-_GET_CHAIN, _GET_RULE, _DELETE_RULE = 0xA04, 0xA07, 0xA08
+_GET_TABLE, _GET_CHAIN, _GET_RULE, _GET_SET = 0xA01, 0xA04, 0xA07, 0xA0A
 _HEADER_BYTES = 4
-_TABLE = 1
+_TABLE, _TABLE_FLAGS, _DORMANT = 1, 2, 1
 _CHAIN_NAME, _CHAIN_POLICY = 3, 5
-_RULE_CHAIN, _RULE_HANDLE, _RULE_EXPRESSIONS, _RULE_USER_DATA = 2, 3, 4, 7
-_EXPRESSION_NAME, _EXPRESSION_DATA = 1, 2
-_MATCH_NAME, _MATCH_INFO = 1, 3
-_IMMEDIATE_DATA, _DATA_VERDICT, _VERDICT_CODE, _VERDICT_CHAIN = 2, 2, 1, 2
-_JUMP = struct.pack("!i", -3)
+RULE_CHAIN, RULE_HANDLE, _RULE_EXPRESSIONS = 2, 3, 4
+#: What iptables compares without an extension, by key of ``meta``.
+_META = {3: "mark", 6: "iifname", 7: "oifname", 16: "protocol"}
+#: The same for ``payload``: name and size by header and offset.
+_PORTS = {(2, 0): ("sport", 4), (2, 2): ("dport", 2), (2, 13): ("flags", 1)}
+_PAYLOAD = {IPV4: {(1, 6): ("fragment", 2), (1, 9): ("protocol", 1), (1, 12): ("saddr", 4), (1, 16): ("daddr", 4),
+                   **_PORTS},
+            IPV6: {(1, 6): ("protocol", 1), (1, 8): ("saddr", 16), (1, 24): ("daddr", 16), **_PORTS}}
+#: The expressions of a rule that iptables writes without extensions. It compares no field twice, and always counts.
+_like_iptables = re.compile(r"(?!.*(load:\w+) .*\1 )(?:load:\w+ (?:bitwise )?(?:cmp|range) |limit )*"
+                            r"counter (?:immediate (?:nftrace )?|log )?").fullmatch
+#: Older versions do not print ports and marks that are compared without an extension.
+_PRINTS_PORTS = (1, 8, 9)
 
-# In struct xt_conntrack_mtinfo3: the fields that are compared, those that are inverted, and the states.
-_CONNTRACK_FLAGS = slice(146, 152)
-_ONLY_STATE_NEW = struct.pack("=HHH", 1, 0, 8)
+#: Name and attributes of each expression of a rule.
+Expressions = Sequence[tuple[str, dict[int, bytes]]]
 
 
 class RuleHandle(NamedTuple):
@@ -59,96 +65,117 @@ class RuleHandle(NamedTuple):
 
 def has_placeholder(rules: Iterable[str]) -> bool:
     """Return True if the text of one of the rules is unknown."""
-    return any(rule.startswith(_PLACEHOLDER) for rule in rules)
+    return any("-m nft " in rule and is_placeholder(rule) for rule in rules)
 
 
 def chain_policies(family: str, table: str) -> dict[str, str]:
     """Return the chains of a table with their policies, ``-`` for none. Raises ``SaveFormatError``."""
-    try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            chains = [_fields(message) for message in link.dump(_GET_CHAIN, _header(family))]
-    except OSError as error:
-        raise SaveFormatError(f"{family}: the chains of table {table} cannot be read: {error}") from None
-    return {_text(chain[_CHAIN_NAME]): _policy(chain) for chain in chains if _text(chain[_TABLE]) == table}
+    return {text_of(chain[_CHAIN_NAME]): _policy(chain) for chain in _read(family, table, _GET_CHAIN)}
 
 
-def rules_by_handle(family: str, table: str, chain: str) -> dict[RuleHandle, str] | None:
-    """Return the jumps and placeholders of a chain, None if it does not exist. Raises ``SaveFormatError``."""
-    request = _header(family) + _name(_TABLE, table)
-    try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            link.request(_GET_CHAIN, request + _name(_CHAIN_NAME, chain))
-            messages = link.dump(_GET_RULE, request + _name(_RULE_CHAIN, chain))
-    except OSError as error:
-        if error.errno == errno.ENOENT:
-            return None
-        raise SaveFormatError(f"{family}: chain {chain} of table {table} cannot be read: {error}") from None
-    rules = {RuleHandle(table, chain, int.from_bytes(rule[_RULE_HANDLE], "big")): rule
-             for rule in map(_fields, messages)}
-    return {handle: _rule_text(rule, handle) for handle, rule in rules.items()}
+def is_switched_off(family: str, table: str) -> bool:
+    """Return whether a table is dormant, which ``iptables-save`` does not tell. Raises ``SaveFormatError``."""
+    return any(number_of(fields, _TABLE_FLAGS) & _DORMANT for fields in _read(family, table, _GET_TABLE))
 
 
-def delete_rules(family: str, handles: Sequence[RuleHandle]) -> None:
-    """Delete rules. Raises ``NetfilterError``."""
-    for table, chain, number in handles:
-        try:
-            with Netlink(NETLINK_NETFILTER) as link:
-                link.transaction(_DELETE_RULE, _header(family) + _name(_TABLE, table) + _name(_RULE_CHAIN, chain)
-                                 + attribute(_RULE_HANDLE, number.to_bytes(8, "big")))
-        except OSError as error:
-            if error.errno != errno.ENOENT:
-                raise NetfilterError(f"{family} table {table}: a jump in chain {chain} cannot be deleted: "
-                                     f"{error}") from None
+def read_rules(family: str, table: str, chain: str) -> list[dict[int, bytes]]:
+    """Return the attributes of each rule in a chain. Raises ``SaveFormatError``."""
+    return _read(family, table, _GET_RULE, name_attribute(RULE_CHAIN, chain))
 
 
-def _rule_text(rule: dict[int, bytes], handle: RuleHandle) -> str:
-    matches: list[str] = []
-    target, is_simple = "", _RULE_USER_DATA not in rule
-    for _kind, element in attributes(rule.get(_RULE_EXPRESSIONS, b"")):
-        expression = dict(attributes(element))
-        name, data = _text(expression[_EXPRESSION_NAME]), dict(attributes(expression.get(_EXPRESSION_DATA, b"")))
-        if name == "match":
-            matches.append(_match_text(_text(data[_MATCH_NAME]), data[_MATCH_INFO]))
-        elif name == "immediate":
-            verdict = dict(attributes(dict(attributes(data[_IMMEDIATE_DATA])).get(_DATA_VERDICT, b"")))
-            target = _text(verdict.get(_VERDICT_CHAIN, b""))
-            is_simple = is_simple and verdict.get(_VERDICT_CODE) == _JUMP
-        elif name != "counter":
-            is_simple = False
-    if is_simple and target and all(matches):
-        return " ".join([*matches, "-j", target])
-    # A plan would take a rule that leads from a built-in chain to one of ours for a stale jump, and delete it.
-    if not target or (handle.chain in _BUILT_IN and target.startswith(CHAIN_PREFIXES)):
-        target = _UNKNOWN_TARGET
-    return f"{_PLACEHOLDER}{handle.number} -j {target}"
+def has_chain(family: str, table: str, chain: str) -> bool:
+    """Return whether a chain exists. Raises ``SaveFormatError``."""
+    return bool(_read(family, table, _GET_CHAIN, name_attribute(_CHAIN_NAME, chain), is_single=True))
 
 
-def _match_text(name: str, info: bytes) -> str:
-    """Return the text of a match that jumps use; empty for all others."""
-    if name == "comment" and _text(info).isprintable():
-        return f"-m comment --comment {quote(_text(info))}"
-    if name == "conntrack" and info[_CONNTRACK_FLAGS] == _ONLY_STATE_NEW:
-        return "-m conntrack --ctstate NEW"
-    return ""
+def native_chains(family: str, table: str, listing: str, version: tuple[int, ...]) -> list[str]:
+    """Return the chains with native rules. ``listing``: the table as this version of ``iptables-save`` has printed it.
+
+    The chains of Kubernetes and Calico are too many to read them twice, and an added rule is a difference whatever its
+    text is. They are read only if the table has a set, because a rule with a set can look like the right one.
+    """
+    skipped = "" if _read(family, table, _GET_SET) else f"(?!{'|'.join(CHAIN_PREFIXES)})"
+    return [chain for chain in re.findall(rf"\n:{skipped}(\S+) ", listing)
+            if has_native_rule(family, table, chain, version)]
 
 
-def _policy(chain: dict[int, bytes]) -> str:
-    if _CHAIN_POLICY not in chain or _text(chain[_CHAIN_NAME]) not in _BUILT_IN:
-        return "-"
-    return "ACCEPT" if any(chain[_CHAIN_POLICY]) else "DROP"
+def has_native_rule(family: str, table: str, chain: str, version: tuple[int, ...]) -> bool:
+    """Return whether a chain has a native rule. In one of Kubernetes or Calico, only a rule with a set counts."""
+    return any(is_native(family, expressions_of(rule), version) for rule in read_rules(family, table, chain)
+               if not chain.startswith(CHAIN_PREFIXES) or b"lookup\0" in rule.get(_RULE_EXPRESSIONS, b""))
 
 
-def _header(family: str) -> bytes:
-    return struct.pack("=BBH", socket.AF_INET if family == IPV4 else socket.AF_INET6, 0, 0)
+def is_native(family: str, expressions: Expressions, version: tuple[int, ...] = _PRINTS_PORTS) -> bool:
+    """Return whether this version of iptables may print a rule wrongly."""
+    if any(name in ("match", "target") for name, _data in expressions):
+        return False
+    kinds = "".join(f"{kind_of(family, *expression)} " for expression in expressions)
+    if version < _PRINTS_PORTS and re.search("load:(?:[sd]port|flags|mark)", kinds):
+        return True
+    # iptables takes ports for those of TCP or UDP.
+    has_ports = any(name == "cmp" and value_of(data, 3) in (b"\6", b"\21") for name, data in expressions)
+    return not _like_iptables(kinds) or bool(not has_ports and re.search("load:(?:[sd]port|flags)", kinds))
 
 
-def _name(kind: int, name: str) -> bytes:
+def kind_of(family: str, name: str, data: dict[int, bytes]) -> str:
+    """Return the name of an expression, such as ``load:saddr`` for one that loads; ``?`` if iptables has none such."""
+    if name == "meta":
+        key = number_of(data, 2)
+        return f"load:{_META[key]}" if 1 in data and key in _META else "nftrace" if key == 12 else "?"
+    if name == "payload":
+        field, size = _PAYLOAD[family].get((number_of(data, 2), number_of(data, 3)), ("", 0))
+        return f"load:{field}" if 1 in data and number_of(data, 4) <= size else "?"
+    is_other = {"cmp": number_of(data, 2) > 1, "bitwise": number_of(data, 6) or any(value_of(data, 5)),
+                "range": len(value_of(data, 3)) != 2}
+    return "?" if is_other.get(name) else name
+
+
+def expressions_of(rule: dict[int, bytes]) -> Expressions:
+    """Return the expressions of a rule."""
+    elements = (dict(attributes(element)) for _kind, element in attributes(rule.get(_RULE_EXPRESSIONS, b"")))
+    return [(text_of(element[1]), dict(attributes(element.get(2, b"")))) for element in elements]
+
+
+def number_of(fields: dict[int, bytes], kind: int) -> int:
+    """Return an attribute as a number; 0 if it is missing."""
+    return int.from_bytes(fields.get(kind, b""), "big")
+
+
+def value_of(fields: dict[int, bytes], kind: int) -> bytes:
+    """Return the constant in an attribute of an expression."""
+    return dict(attributes(fields.get(kind, b""))).get(1, b"")
+
+
+def text_of(value: bytes) -> str:
+    """Return an attribute as text."""
+    return value.partition(b"\0")[0].decode("utf-8", "surrogateescape")
+
+
+def table_request(family: str, table: str) -> bytes:
+    """Return the beginning of each request about a table."""
+    return (struct.pack("=BBH", socket.AF_INET if family == IPV4 else socket.AF_INET6, 0, 0)
+            + name_attribute(_TABLE, table))
+
+
+def name_attribute(kind: int, name: str) -> bytes:
+    """Return an attribute with a name."""
     return attribute(kind, name.encode("utf-8", "surrogateescape") + b"\0")
 
 
-def _fields(message: bytes) -> dict[int, bytes]:
-    return dict(attributes(message, _HEADER_BYTES))
+def _read(family: str, table: str, kind: int, selector: bytes = b"", is_single: bool = False) -> list[dict[int, bytes]]:
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            messages = (link.request if is_single else link.dump)(kind, table_request(family, table) + selector)
+    except OSError as error:
+        if error.errno == errno.ENOENT:
+            return []
+        raise SaveFormatError(f"{family}: table {table} cannot be read from the kernel: {error}") from None
+    # For some kinds, the kernel sends the objects of all tables.
+    objects = (dict(attributes(message, _HEADER_BYTES)) for message in messages)
+    return [fields for fields in objects if text_of(fields.get(_TABLE, b"")) == table]
 
 
-def _text(value: bytes) -> str:
-    return value.partition(b"\0")[0].decode("utf-8", "surrogateescape")
+def _policy(chain: dict[int, bytes]) -> str:
+    if _CHAIN_POLICY not in chain or text_of(chain[_CHAIN_NAME]) not in BUILT_IN:
+        return "-"
+    return "ACCEPT" if any(chain[_CHAIN_POLICY]) else "DROP"

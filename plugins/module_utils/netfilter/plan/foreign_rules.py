@@ -9,8 +9,9 @@ import re
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
 
-#: Targets that do not decide about a packet, or only about its source address.
-_HARMLESS_TARGETS = frozenset(("", "RETURN", "LOG", "NFLOG", "MARK", "CONNMARK", "TCPMSS", "MASQUERADE", "SNAT"))
+#: Targets that do not decide about a packet, or only about its source address. ``NFT`` stands for a native rule, about
+#: which only a trace can tell.
+_HARMLESS_TARGETS = frozenset(("", "RETURN", "LOG", "NFLOG", "MARK", "CONNMARK", "TCPMSS", "MASQUERADE", "SNAT", "NFT"))
 #: Chains of Calico, the kubelet, Docker, CNI plugins, flannel, Tailscale, libvirt and podman. They decide only about
 #: traffic of their own program.
 _HARMLESS_CHAINS = ("cali-", "KUBE-", "DOCKER", "CNI-", "FLANNEL-", "ts-", "LIBVIRT_", "NETAVARK")

@@ -60,12 +60,12 @@ class _SavedIptables(Iptables):
 
     def check(self, dump: Dump, tables: Sequence[str]) -> None:
         """Raise ``SaveFormatError`` if the file does not have all of ``tables`` completely."""
+        check_complete(dump, tables, self.rules.title)
         missing = [table for table in tables if table not in dump.tables]
         if missing and not self.is_unused:
             cause = f", because iptables {self.rules.option} prints one table" * bool(self.rules.option)
             raise SaveFormatError(f"{self.rules.title} has no table {missing[0]}{cause}. "
                                   + (legacy_advice(dump, self.family) or self._advice))
-        check_complete(dump, tables, self.rules.title)
 
 
 def saved_tools(family: str, files: Sequence[SavedRules], advice: str, warnings: list[str]) -> IptablesTools:

@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state
     render_set,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import same_chain
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import native_table_in
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
@@ -121,7 +122,7 @@ class IptablesDataplane(NamedTuple):
 
 def _current(context: RunContext) -> list[CurrentRules]:
     current = context.rules()
-    context.warnings += [notice for one in current for notice in one.dump.notices]
+    context.warnings += [notice for one in current for notice in one.dump.notices if not native_table_in(notice)]
     return current
 
 

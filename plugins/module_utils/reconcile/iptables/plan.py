@@ -31,6 +31,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.difference
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import FamilyState, PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import markers_of
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import native_parts
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import known_pods
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
@@ -52,7 +53,7 @@ class IptablesPlan:
         with self._timer.phase("plan"):
             #: The plan for each family.
             self.changes = [_plan(state, context.warnings) for state in states]
-            for change in self.changes:
+            for change in () if self._options.is_audit or self._options.saves else self.changes:
                 _check_readable(change, may_replace=context.applied_backends is not None)
         #: The rules at the end of the run. None if they were not read completely.
         self.rules: Sequence[CurrentRules] | None = [one.state.current for one in self.changes]
@@ -95,7 +96,8 @@ class IptablesPlan:
                 changed_sets = _sets_after(change)
                 before = RuleSet(family, change.state.current.dump.tables,
                                  Addresses.of_node(self._node, family, self._dataplane.node_addresses),
-                                 _find_set(self._node, change, {}))
+                                 _find_set(self._node, change, {}),
+                                 native=native_parts(self._node, family, change.state.current.tool.backend))
                 after = before.with_tables(change.tables_after,
                                            _find_set(self._node, change, changed_sets) if changed_sets else None)
                 yield RulesChange(before, after, changed_sets, known_pods(family, self._dataplane.pods)._replace(
@@ -162,6 +164,12 @@ def rules_digests(current: Sequence[CurrentRules]) -> dict[str, str]:
 
 
 def _plan(state: FamilyState, warnings: list[Message]) -> PlannedChange:
+    if state.current.dump.converted_tables:
+        # Only saved files need this.
+        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.native_tables import (
+            with_comments,
+        )
+        state = state._replace(current=state.current._replace(dump=with_comments(state.current.dump, state.desired)))
     plan = plan_family(state.current.dump.tables, state.desired)
     warnings += plan.warnings
     warnings += [f"set {name} cannot be read and will be replaced: {found.unreadable}"
@@ -178,12 +186,13 @@ def _check_readable(change: PlannedChange, may_replace: bool) -> None:
     for plan in change.plan.tables:
         chains = current.dump.tables.get(plan.table, EMPTY_TABLE).chains
         needed = [shared.name for shared in change.state.desired.tables[plan.table].shared_chains]
-        if current.dump.notices and not may_replace:
+        if current.dump.native_tables and not may_replace:
             needed += [*(write.chain.name for write in plan.writes), *plan.removals]
         for name in needed:
             if has_placeholder(chains.get(name, ())):
                 raise SaveFormatError(f"{current.label}: iptables cannot show chain {name} of table {plan.table}, "
-                                      "because nft has created a rule in it. Remove that rule")
+                                      "because nft has created a rule in it. Move that rule to a built-in chain, or to "
+                                      "a chain of its own")
 
 
 def _diff(change: PlannedChange, dataplane: IptablesDataplane, limit: int) -> list[DiffEntry]:

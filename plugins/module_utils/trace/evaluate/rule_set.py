@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from copy import copy
 from functools import lru_cache
-from typing import Any, Union
+from typing import TYPE_CHECKING, Any, Union
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
@@ -21,6 +21,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules im
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_iptables import IptablesTable
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_nftables import NftablesTable
 
+if TYPE_CHECKING:
+    from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_mixed import NativePart
+
 #: Tables by name. Those of nftables have their family in the name, such as ``inet firewalld``.
 AnyTables = Mapping[str, Union[Table, NftTable]]
 
@@ -29,9 +32,12 @@ class RuleSet(Host):
     """A node with its rules. Raises ``NetfilterError`` for a table that cannot be read."""
 
     def __init__(self, family: str, tables: AnyTables, addresses: Addresses, find_set: FindSet = lambda _name: None,
-                 routing: Routing | None = None, servers: Servers | None = None) -> None:
+                 routing: Routing | None = None, servers: Servers | None = None,
+                 native: Mapping[str, NativePart] | None = None) -> None:
+        """``native``: the native rules and chains in tables of iptables, by table."""
         super().__init__(family, addresses, find_set, routing)
         self.balancer = Balancer(servers or {}, family)
+        self.native = native or {}
         self.tables: AnyTables = {}
         self.models: dict[str, RuleTable] = {}
         self._cache: dict[object, Any] = {}
@@ -40,6 +46,7 @@ class RuleSet(Host):
     def _load(self, tables: AnyTables) -> None:
         self.models = {name: self.models[name] if self.tables.get(name) is table else
                        NftablesTable(name, table, self) if isinstance(table, NftTable) else
+                       self.native[name].model(name, table, self, self._cache) if name in self.native else
                        IptablesTable(name, table, self, self._cache) for name, table in tables.items()}
         self.tables = tables
         #: The base chains of each hook, in their order.

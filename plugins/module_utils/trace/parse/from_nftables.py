@@ -86,11 +86,12 @@ class NftablesTable:
     def expanded(self) -> Mapping[str, Sequence[str]]:
         """Return the chains with one rule for each element of a named set: ``ip daddr @name { ELEMENT }``."""
         if not self._expanded:
-            self._expanded = {name: [one for rule in rules for one in (self._expand(rule) if "@" in rule else (rule,))]
+            self._expanded = {name: [one for rule in rules for one in (self.expand(rule) if "@" in rule else (rule,))]
                               for name, rules in self.chains.items()}
         return self._expanded
 
-    def _expand(self, rule: str) -> Iterator[str]:
+    def expand(self, rule: str) -> Iterator[str]:
+        """Yield one rule for each element of the named sets in a rule."""
         parts, start, count = [], 0, 1
         for found in _NAMED_SET.finditer(rule):
             if found[2] in self._sets and not self._sets[found[2]].is_dynamic:
