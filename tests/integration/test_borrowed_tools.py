@@ -98,6 +98,7 @@ def stand_in(node, program, environment, through=()):
         yield
 
 
+@pytest.mark.both_backends
 def test_a_node_without_commands_is_read_through_a_distroless_container(proxy_node, own, image):
     options = {**CLUSTER, **proxy_node.options}
     proxy_node.module(**options, environment=ALL_TOOLS)
@@ -122,6 +123,7 @@ def test_the_commands_of_felix_are_used(nft_node, own, image, dataplane):
 
 @pytest.mark.usefixtures("no_standard_folders")
 @pytest.mark.parametrize("place", ["PATH", "bundle"])
+@pytest.mark.both_backends
 def test_k3s_lends_its_iptables_only_for_reading(kube_node, own, tmp_path, place):
     kube_node.module(**CLUSTER, backend=kube_node.backend, environment=ALL_TOOLS)
     before, aux = kube_node.saves(), tmp_path / "data/bin/aux"

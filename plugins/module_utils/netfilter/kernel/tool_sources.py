@@ -40,7 +40,7 @@ _STANDARD = ("/usr/local/sbin", "/usr/sbin", "/sbin", "/usr/local/bin", "/usr/bi
 _LIBRARY_VARIABLES = ("LD_LIBRARY_PATH", "XTABLES_LIBDIR")
 #: These choose a backend at their first call, and replace the links to themselves. Reading must not cause that.
 _CHOOSERS = ("iptables-detect.sh", "iptables-wrapper")
-_CAP_SYS_ADMIN, _AT_SECURE = 1 << 21, 23
+_CAP_SYS_ADMIN, _AT_UID = 1 << 21, 11
 _Result = TypeVar("_Result")
 
 
@@ -84,10 +84,11 @@ class ToolSource:
         own, status = _status("/proc/self"), _status(self._proc)
         needed = int(own["CapEff"], 16) | _CAP_SYS_ADMIN
         # A setuid program, such as sudo, is root with the name and the environment that any user has chosen.
+        # Only the values that it got at its start still tell who that was.
         vector = self._read("auxv")
         entries = dict(struct.iter_unpack("LL", vector[:len(vector) - len(vector) % struct.calcsize("LL")]))
         return (self._shares("user") and self._shares("net") and set(status["Uid"].split()) == {"0"}
-                and int(status["CapEff"], 16) & needed == needed and entries.get(_AT_SECURE) == 0)
+                and int(status["CapEff"], 16) & needed == needed and entries.get(_AT_UID) == 0)
 
     def _shares(self, kind: str) -> bool:
         return os.readlink(f"{self._proc}/ns/{kind}") == os.readlink(f"/proc/self/ns/{kind}")
