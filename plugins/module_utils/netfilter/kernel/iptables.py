@@ -59,16 +59,12 @@ class Iptables:
     transactions = 0
 
     def __init__(self, family: str, backend: str, paths: tuple[str, str, str | None], version: tuple[int, ...],
-                 lock_timeout: int, run_save: Sequence[str] = ()) -> None:
-        """``paths`` are those of ``iptables-save``, ``iptables-restore`` and ``iptables``, if the latter exists.
-
-        ``run_save``: the command that runs ``iptables-save``, if it is not only its path.
-        """
+                 lock_timeout: int) -> None:
+        """``paths`` are those of ``iptables-save``, ``iptables-restore`` and ``iptables``, if the latter exists."""
         self.family = family
         self.backend = backend
         self.version = version
         self._save, self._restore, self._iptables = paths
-        self._run_save = run_save or (self._save,)
         self._lock_timeout = lock_timeout
         #: Table and name of the chains that the commands could not show in the last :meth:`save`.
         self._not_shown: list[tuple[str, str]] = []
@@ -120,7 +116,7 @@ class Iptables:
         """Run ``iptables-save``. Return None if it cannot show a table that can be read chain by chain."""
         can_read_chains = self.backend == NFT and bool(self._restore)
         try:
-            result = run_tool([*self._run_save, *options])
+            result = run_tool([self._save, *options])
         except ToolError as error:
             if can_read_chains and _NOT_SHOWN.search(error.stderr):
                 return None
