@@ -12,6 +12,7 @@ from ansible.plugins.action import ActionBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import run_action
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import start_pods
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables, snapshot_options
 
@@ -29,8 +30,11 @@ class ActionModule(ActionBase):
         has_report = "fleet_dest" in variables.raw
         if has_report:
             self._begin_report(variables)
+        has_pods = wants_pod(variables.get)
         snapshot = self._snapshot(variables, has_report)
-        start_pods(variables)
+        # Computing the variables of all hosts is slow. If the first host needs no pod, others get theirs one by one.
+        if has_pods:
+            start_pods(variables)
         return snapshot
 
     def _snapshot(self, variables: Variables, has_report: bool) -> dict[str, Any]:

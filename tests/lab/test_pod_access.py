@@ -25,7 +25,7 @@ for pid in $(pgrep -x sshd); do kill "$pid"; done
 rm -f /usr/bin/python* /usr/local/bin/python* /usr/sbin/iptables* /usr/sbin/ip6tables* /usr/sbin/xtables-* \\
     /usr/sbin/nft /usr/sbin/ipset /usr/sbin/conntrack
 """
-#: Its next play waits, so that the test sees what the run has left by then.
+#: Its second play shows what the audit has left.
 OWN_PLAYBOOK = """
 - ansible.builtin.import_playbook: metal.nodenet.verify
   vars: {nodenet_access: pod}
@@ -35,6 +35,19 @@ OWN_PLAYBOOK = """
     - ansible.builtin.debug: {msg: "later: {{ ansible_connection }} {{ ansible_python_interpreter }} {{ left }} pods"}
       vars: {left: "{{ lookup('pipe', 'kubectl get pods -A -o name -l LABEL').split() | length }}"}
 """.replace("LABEL", LABEL)
+#: An HTTP proxy with the login user:word, which connects everybody to the API server.
+PROXY = """
+import select, socket, socketserver
+class Handler(socketserver.StreamRequestHandler):
+    def handle(self):
+        assert b"dXNlcjp3b3Jk" in b"".join(iter(lambda: self.rfile.readline().strip(), b""))
+        with socket.create_connection(("192.0.2.11", 6443)) as server:
+            self.wfile.write(b"HTTP/1.1 200 OK\\r\\n\\r\\n")
+            others = {server: self.request, self.request: server}
+            while data := (source := select.select(list(others), [], [])[0][0]).recv(65536):
+                others[source].sendall(data)
+socketserver.ThreadingTCPServer(("127.0.0.1", 3128), Handler).serve_forever()
+"""
 
 
 def create(cluster, *items, namespace="default"):
@@ -171,11 +184,17 @@ def test_the_rights_in_the_manual_suffice_for_any_inventory(bare):
     reader, pods = (yaml.safe_load(text) for text in re.findall(r"(?s)```yaml\n(apiVersion: rbac.*?)```", manual))
     namespace = pods["metadata"]["namespace"]
     create(bare, reader, pods, namespace=namespace)
-    bare.kubectl("create", "serviceaccount", "auditor")
+    # The token itself has no other right than to act as the auditor, and only the proxy knows the server's name.
+    bare.kubectl("create", "serviceaccount", "login")
+    bare.kubectl("create", "clusterrole", "login", "--verb=impersonate", "--resource=users", "--resource-name=auditor")
+    bare.kubectl("create", "clusterrolebinding", "login", "--clusterrole=login", "--serviceaccount=default:login")
+    bare.ctl.start("proxy", "python", "-c", PROXY)
     bare.kubectl("create", "clusterrolebinding", "auditor", f"--clusterrole={reader['metadata']['name']}",
-                 "--serviceaccount=default:auditor")
+                 "--user=auditor")
     config = json.loads(bare.kubectl("config", "view", "--raw", "-ojson"))
-    config["users"][0]["user"] = {"token": bare.kubectl("create", "token", "auditor").strip()}
+    config["users"][0]["user"] = {"token": bare.kubectl("create", "token", "login").strip(), "as": "auditor"}
+    config["clusters"][0]["cluster"].update({"server": "https://kubernetes:6443",
+                                             "proxy-url": "http://user:word@127.0.0.1:3128"})
     (bare.home / "auditor.conf").write_text(json.dumps(config))
     (bare.home / "own.yml").write_text(OWN_PLAYBOOK)
     (bare.home / "static.yml").write_text(yaml.safe_dump({"all": {
@@ -189,7 +208,7 @@ def test_the_rights_in_the_manual_suffice_for_any_inventory(bare):
     assert (f"lacks these rights in the namespace {namespace}: create pods, deletecollection pods, get pods/exec, "
             "create pods/exec") in refused.stdout and refused.returncode, refused.stdout
     bare.kubectl("create", "rolebinding", "auditor", f"--namespace={namespace}", f"--role={pods['metadata']['name']}",
-                 "--serviceaccount=default:auditor")
+                 "--user=auditor")
     done = bare.ctl.run(*command)
     assert "\n2 nodes: 2 ok\n" in done.stdout and "later: local /opt/none 0 pods" in done.stdout, done.stdout
     assert "WARNING" not in done.stderr and not own_objects(bare), done.stderr

@@ -8,11 +8,9 @@ A replay after the audit would not do: events have no times, and the API server 
 
 from __future__ import annotations
 
-import importlib
 import json
 import math
 import os
-import subprocess
 import sys
 import tempfile
 import threading
@@ -26,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Listing
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import CONFIRMED, REQUESTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.history import History, version_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.background import start_process
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import select
@@ -49,15 +48,7 @@ def start_recorder(folder: str, snapshot: Snapshot, api: Mapping[str, Any], expr
     job = {"log": path, "ansible": os.getppid(), "snapshot": snapshot.path, "api": api, "select": expressions,
            "kinds": {kind: [listing.path, listing.version, [(key_of(item), version_of(item)) for item in listing.items]]
                      for kind, listing in listings.items()}}
-    roots = [str(Path(next(iter(importlib.import_module(f"ansible_collections.{name}").__path__))).parents[2])
-             for name in ("metal.nodenet", "kubernetes.core")]
-    # Credentials must not be on the command line.
-    process = subprocess.Popen([sys.executable, "-P", "-m", __name__], stdin=subprocess.PIPE, start_new_session=True,
-                               stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
-                               env={**os.environ, "PYTHONPATH": os.pathsep.join([*roots, *filter(None, sys.path)])})
-    if process.stdin:
-        with process.stdin:
-            process.stdin.write(json.dumps(job).encode())
+    start_process(__name__, json.dumps(job).encode())
     return path
 
 

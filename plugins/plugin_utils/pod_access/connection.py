@@ -75,11 +75,8 @@ class PodConnection(ConnectionBase):
 
 
 def start_pods(variables: Variables) -> None:
-    """Start the pods of all hosts at once, from a task that runs once. Raises ``AnsibleActionFail``.
-
-    Computing the variables of all hosts is slow. So if the first host needs no pod, others get theirs one by one.
-    """
-    if wants_pod(variables.get) and READS_THROUGH_PODS in variables.raw and not variables.is_on("fleet_of_saves"):
+    """Start the pods of all hosts at once, from a task that runs once. Raises ``AnsibleActionFail``."""
+    if READS_THROUGH_PODS in variables.raw and not variables.is_on("fleet_of_saves"):
         values = map(of_other_hosts(variables), variables.raw["ansible_play_hosts"])
         _start(variables, [target_of(value) for value in values if wants_pod(value)])
 

@@ -18,14 +18,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     Pod,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import LABEL
 
 
 def parse_pod(item: Mapping[str, Any], read_at: float) -> Pod | None:
-    """Return a Pod; None if it has finished, so that its address is free. Raises ``ObjectError``."""
+    """Return a Pod; None if it has finished, or is a pod of ``nodenet_access``. Raises ``ObjectError``."""
     pod = KubernetesObject(POD, item, [])
     meta, spec, status = (pod.mapping(item, key, key) for key in ("metadata", "spec", "status"))
     phase = pod.text(status, "phase", "status.phase")
-    if phase in ("Succeeded", "Failed"):
+    if phase in ("Succeeded", "Failed") or LABEL in pod.labels:
         return None
     conditions = {pod.text(condition, "type", "status.conditions[].type"): condition
                   for condition in pod.mappings(status, "conditions", "status.conditions")}

@@ -69,6 +69,11 @@ def test_only_a_pod_that_has_run_for_a_while_is_settled():
     assert [entry.name for entry in ClusterWorkloads(items).all.pods if entry.is_settled] == ["old"]
 
 
+def test_the_pods_of_another_audit_are_no_workloads():
+    items = [WEB, pod("nodenet-1-0", metadata={"labels": {"nodenet.metal/run": "1"}}), read_marker(POD, time.time())]
+    assert [entry.name for entry in ClusterWorkloads(items).all.pods] == ["web"]
+
+
 def test_the_pods_of_a_snapshot_are_not_taken_for_all_pods():
     floating = pod("web", metadata={"annotations": {"cni.projectcalico.org/floatingIPs": '["192.0.2.7"]'}})
     assert POD not in ClusterWorkloads(reduce_objects([floating, WEB])).all.kinds
