@@ -259,3 +259,17 @@ def test_the_rules_of_calico_beside_native_ones(nft_node):
     assert not result.get("failed"), result["msg"]
     nft_node.exec("nft", "flush chain ip nat cali-nat-outgoing")
     assert "cali-nat-outgoing" in str(compared()["differences"])
+
+
+def test_no_rule_of_iptables_counts_as_native(nft_node):
+    rules = ["", "-i a+ -o b -j ACCEPT", "! -p tcp -j RETURN", "-p tcp --sport 1 --dport 2 -j DROP", "-j NFLOG",
+             "-p udp ! --dport 5:9 -j DROP", "-p tcp --syn -j DROP", "-m mark ! --mark 1/3 -g other", "-j TRACE",
+             "-m limit --limit 3/s -j ACCEPT", "-p sctp --dport 3 -j DROP"]
+    for family, own in (("ipv4", ["-f -j DROP", "! -s 10.0.0.0/9 -d 10.1.0.0/16 -j DROP", "-p icmp --icmp-type 8"]),
+                        ("ipv6", ["-s fd00::/9 ! -d fd00::1 -j DROP", "-p icmpv6 --icmpv6-type 135 -j ACCEPT"])):
+        lines = "".join(f"-A own {rule}\n" for rule in (*rules, *own))
+        nft_node.load(family, f"*raw\n:own - [0:0]\n:other - [0:0]\n{lines}COMMIT\n")
+    state = read_state(nft_node)
+    for family in ("ipv4", "ipv6"):
+        dump = state.dumps(family)["nft"]
+        assert len(dump.tables["raw"].chains["own"]) > len(rules) and not dump.native_tables, dump.text
