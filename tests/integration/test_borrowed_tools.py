@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kern
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, packet_trace
 from support.builders import endpoint_slice, service
 from support.images import SLEEP, command_name, container, distroless, install_iptables
+from support.native_rules import TAILSCALE, VPN
 from support.programs import process, running
 from support.waiting import wait_until
 
@@ -305,3 +306,15 @@ class TestGuard:
             assert not self.is_run()
             os.chown(self.folder, 0, 0)
             assert self.is_run()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("rules", [VPN, TAILSCALE], ids=["hidden table", "iptables-save fails"])
+def test_native_rules_are_read_with_the_commands_in_a_container(nft_node, own, image, rules):
+    nft_node.module(**CLUSTER, environment=ALL_TOOLS)
+    nft_node.exec("nft", "-f", "-",
+                  text=f"{rules}insert rule ip nat PREROUTING ip daddr 10.96.0.10 ct state new drop\n")
+    with container(nft_node, "kube-proxy", image):
+        notes_if_equal(compare(nft_node, own))
+        trace = nft_node.run_module(packet_trace, PACKET, environment={"PATH": str(own)})
+    assert "ip daddr 10.96.0.10 ct state new drop" in json.dumps(trace), trace
