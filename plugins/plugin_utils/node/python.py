@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.errors import AnsibleError
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.interpreters import (
     NEEDED,
     Interpreters,
@@ -18,23 +19,22 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.node.interpreters im
 
 #: The key of a result with the path of the newer Python, if the module has needed one.
 NEWER_PYTHON = "nodenet_newer_python"
-#: The result of a module that has started has one of these keys, or else ``failed`` is false.
-_OF_STARTED = ("changed", "invocation")
+#: Each of these keys of a result proves that the module has started. Newer versions of Ansible lack the first.
+_OF_STARTED = ("invocation", WARNINGS)
 
 
 def run_on_node(action: Any, module: str | None, arguments: Mapping[str, Any],
                 variables: Mapping[str, Any] | None) -> dict[str, Any]:
     """Return the result of a module; of the task's own if ``module`` is None. ``action``: the task's action plugin.
 
-    The node is asked for its interpreters only after a module has failed to start. The module runs again only if its
+    The node is asked for its interpreters only if a module may have failed to start. The module runs again only if its
     Python was too old, in which case it has ended during its imports (``module_utils/_zip_import.py``).
     """
     def run(task_vars: Mapping[str, Any] | None) -> dict[str, Any]:
         return dict(action._execute_module(module_name=module, module_args=dict(arguments), task_vars=task_vars))
 
     result = run(variables)
-    has_started = "module_stdout" not in result and any(key in result for key in _OF_STARTED)
-    if has_started or not result.get("failed"):
+    if not result.get("failed") or any(key in result for key in _OF_STARTED):
         return result
     command = str(action._used_interpreter or "").removeprefix("#!")
     interpreters = _search(action, command) if command else None
