@@ -84,7 +84,9 @@ def start_long_audit(cluster, name, *options):
     before = {pod["metadata"]["name"] for pod in own_objects(cluster, "pods")}
     # Ansible evaluates this variable only for the audit of a node.
     waits = {"nodenet_access": "pod", "node_kube_nat": "{{ lookup('pipe', 'sleep 300') }}"}
-    pid = cluster.ctl.start(name, "env", "--default-signal=INT", *readme.AUDIT, "-e", json.dumps(waits), *options)
+    # A killed process leaves its temporary files, and /tmp is that of the real machine.
+    pid = cluster.ctl.start(name, "env", "--default-signal=INT", "TMPDIR=/run", *readme.AUDIT, "-e", json.dumps(waits),
+                            *options)
     wait_until(lambda: [pod["status"]["phase"] for pod in own_objects(cluster, "pods")
                         if pod["metadata"]["name"] not in before] == ["Running"] * 2, "the pods run")
     return pid

@@ -11,6 +11,7 @@ from types import SimpleNamespace
 
 import pytest
 from ansible.errors import AnsibleActionFail
+from ansible_collections.metal.nodenet.plugins.module_utils import runtime_files
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access import pods as pods_module
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import (
@@ -152,6 +153,14 @@ def test_hosts_of_one_node_share_its_pod_and_none_is_made_after_the_end():
     with pytest.raises(PodError, match="has ended"):
         pods.run(target("n0"), "true", b"")
     assert [pod["spec"]["nodeName"] for pod in api.pods] == ["n1"]
+
+
+def test_a_pod_reads_the_runtime_files_of_its_node(tmp_path, monkeypatch):
+    monkeypatch.setattr(runtime_files, "_FOLDER", str(tmp_path / "node"))
+    runtime_files.write_runtime_file("explicit", {"options": ["mode"]})
+    monkeypatch.setattr(runtime_files, "_FOLDER", str(tmp_path / "pod"))
+    monkeypatch.setattr(runtime_files, "node_path", lambda path: path.replace(f"{tmp_path}/pod", f"{tmp_path}/node"))
+    assert runtime_files.read_runtime_file("explicit") == {"options": ["mode"]}
 
 
 def variables(**values):
