@@ -114,7 +114,7 @@ def _documented_rules() -> list[dict[str, Any]]:
     found = re.search(r"```yaml\n([^`]*name: nodenet-reader\n.*?)```", page, re.DOTALL)
     assert found
     rules: list[dict[str, Any]] = yaml.safe_load(found[1])["rules"]
-    return [rule for rule in rules if rule["resources"] not in (["pods"], ["workloadendpoints"])]
+    return [rule for rule in rules if not {"pods", "networkpolicies", "workloadendpoints"} & {*rule["resources"]}]
 
 
 def _repeat(action: Callable[[], None]) -> None:
