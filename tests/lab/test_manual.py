@@ -34,9 +34,9 @@ def test_the_installation_and_the_task_of_the_readme(lab):
 
 
 def test_the_pages_on_audits(lab):
-    whole, first, second, merged = run_page(lab, "audit.md")
+    whole, connected, first, second, merged = run_page(lab, "audit.md")
     collected, _nothing, saved = run_page(lab, "files.md")
-    assert all("3 nodes: 3 ok" in one for one in (whole, merged, collected, saved))
+    assert all("3 nodes: 3 ok" in one for one in (whole, connected, merged, collected, saved))
     assert "1 node: 1 ok" in first
     assert "2 nodes: 2 ok" in second
 
