@@ -19,7 +19,7 @@ _ONLY_FOR_READING = ("module_utils.node_state.from_files", "module_utils.netfilt
                      "module_utils.netfilter.kernel.listeners")
 #: The number of syntax nodes, to which the time to compile is proportional. If the audit needs more, look for code that
 #: a healthy node does not run, and check the result with tests/bench/verify.py before you raise this.
-_MOST_SYNTAX_NODES = 225_000
+_MOST_SYNTAX_NODES = 230_000
 
 
 def _path(name):
@@ -68,5 +68,8 @@ def test_a_program_that_writes_imports_everything_at_its_start(entry):
 
 
 def test_the_code_that_each_audit_compiles_is_limited():
-    size = sum(1 for name in _imported_at_start("modules.node_audit") for _node in ast.walk(_tree(name)))
+    # The second one is imported late, but by each audit of a running node.
+    names = (_imported_at_start("modules.node_audit")
+             | _imported_at_start("module_utils.netfilter.kernel.borrowed_tools"))
+    size = sum(1 for name in names for _node in ast.walk(_tree(name)))
     assert size <= _MOST_SYNTAX_NODES
