@@ -28,7 +28,9 @@ if not HAS_TRUST:
 
 def as_text(value: _Value) -> _Value:
     """Return a value for a variable, whose texts Ansible never evaluates as templates."""
-    return value if HAS_TRUST else cast(_Value, wrap_var(value))
+    if not HAS_TRUST:
+        return cast(_Value, wrap_var(value))
+    return value
 
 
 def as_literal(value: Any) -> Any:

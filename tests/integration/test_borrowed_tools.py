@@ -284,8 +284,9 @@ class TestGuard:
         self.program.symlink_to(Path(sys.executable).resolve())
         code = "import os, time; os.setresuid(0, 0, 0); print(flush=True); time.sleep(600)"
         with process(self.node, ["env", f"PATH={self.folder}", shutil.which("setpriv"), "--ruid=65534",
-                                 str(self.program), "-c", code], stdout=subprocess.PIPE) as started, started.stdout:
-            assert started.stdout.readline()
+                                 str(self.program), "-c", code], stdout=subprocess.PIPE) as started:
+            with started.stdout as output:
+                assert output.readline()
             assert not self.is_run()
 
     @pytest.mark.parametrize(("path", "owner", "mode"), [

@@ -42,8 +42,9 @@ def listening(node, title, port, *arguments, root_files=""):
     command = ["unshare", "--mount", "bash", "-c", f'{mount}exec -a "$0" "$@"', title,
                str(Path(sys.executable).resolve()), "-c", LISTEN, str(port), *arguments]
     with process(node, command, stdout=subprocess.PIPE,
-                 env={"PATH": "/usr/sbin:/usr/bin", "PYTHONHOME": sys.base_prefix}) as started, started.stdout:
-        assert started.stdout.readline()
+                 env={"PATH": "/usr/sbin:/usr/bin", "PYTHONHOME": sys.base_prefix}) as started:
+        with started.stdout as output:
+            assert output.readline()
         yield
 
 

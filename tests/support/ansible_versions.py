@@ -10,6 +10,8 @@ from unittest.mock import patch
 
 from ansible.module_utils import basic
 
+__all__ = ["patch_module_args", "trust_as_template"]
+
 try:
     from ansible.module_utils.testing import patch_module_args
 except ImportError:

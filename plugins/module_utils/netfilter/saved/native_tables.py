@@ -121,7 +121,7 @@ def _corrected(chain: str, shown: Sequence[str], listing: NftTable, numbers: Ite
         is_native = not has_counter(rule) or (_is_more_than_shown(re.sub(r'"[^"]*"', "", rule))
                                               and not _has_extension(without_comment(text)))
         if is_native and (not chain.startswith(CHAIN_PREFIXES) or re.search(r"addr (?:!= )?[@{]", rule)):
-            text = placeholder(chain, next(numbers), _target(rule))
+            text = placeholder(chain, next(numbers, 0), _target(rule))
         yield text
 
 
