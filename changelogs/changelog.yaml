@@ -189,6 +189,11 @@ releases:
         - A comment with a slash in a foreign or edited rule is no longer taken for
           the name of a Service, and options that a comment mentions no longer select
           UDP flows for deletion.
+        - A left-over APIService of Calico gives a warning, and no longer stops the
+          read of the cluster with the status 503.
+        - A native rule that ``iptables-save`` prints without its set or range is
+          no longer evaluated with that wrong text, and is no longer taken for a jump
+          of kube-proxy.
         - A plan also names a chain whose rules only change their order if other chains
           of its table change, too.
         - A plan that affects more than 200 destinations no longer reads as ``No change
@@ -208,14 +213,29 @@ releases:
           The new finding is ``link-down``.
         - A trace translates node ports on all addresses of a local network (``ip
           route add local``).
+        - After Calico's migration to the definitions of ``projectcalico.org/v3``,
+          the collection reads these objects, and no longer the outdated ones of ``crd.projectcalico.org/v1``.
+          Audits and ``follow`` notice a migration while they watch. Of cluster files
+          with both groups, the one that Calico reads is used.
+        - An ``nft`` that lacks a library is an error. Its message was taken for that
+          of a missing table.
         - An archive with objects and no rules, such as that of must-gather, is ``not
           compared`` instead of ``failed``. Kinds of other API groups are no longer
           taken for typing errors.
+        - An audit has a note if the legacy backend of iptables has tables, but no
+          command can read them.
         - An audit no longer reports a healthy kube-proxy as stale if the controller's
           connections to the API server go silent, or if the server's cache lags.
           It first confirms that it knows all changes of the cluster.
         - An audit now passes an empty ``kube_nat_node_labels`` to the comparison,
           as the role passes it to the module.
+        - An audit reports that the iptables table with kube-proxy's rules is switched
+          off (``flags dormant``).
+        - Audits, ``collect``, ``explain`` and ``packet_trace`` work on nodes that
+          have native rules of nftables in the tables of iptables, as Tailscale and
+          some firewalls write them. A healthy node is ``ok``, and a native rule that
+          drops traffic is named. With saved files, the tables that ``iptables-save``
+          leaves out are read from the listing of nft.
         - If the API server fails during an audit, a node whose rules differ is now
           ``failed`` instead of ``differs``, because it may only be ahead of the controller.
         - If the input has no ServiceCIDR, an audit in nftables mode says that it
@@ -254,6 +274,9 @@ releases:
           nodes fails before it changes one, and a playbook that only reads warns.'
         - apply - fail on a node that has the desired rules only under the armed guard
           of another run. Before, it was reported as unchanged, and then rolled back.
+        - cluster inventory plugin - a value in ``compose`` that is no text, such
+          as ``ansible_become`` with ``false``, was dropped silently. It now sets
+          the variable.
         - connection_probe - the DNS query asks for the name of the server's own address.
           The cluster's DNS passed the earlier query on to other servers, so it could
           look dead in a cluster without access to them.
@@ -279,8 +302,20 @@ releases:
         - follow, the healer and the restore after a reboot keep writing to the iptables
           backend of the last apply, and warn, if the other backend has ``KUBE-``
           or ``cali-`` chains. Modules accept such chains if they are empty and unused.
+        - k3s and kubelite count as kube-proxy in an audit only while they run it.
+          A k3s node with ``--disable-kube-proxy`` and Cilium is now ``not compared``
+          instead of ``differs``.
+        - k3s is also recognised if it has started itself again, as it does with a
+          log file.
+        - kube_nat_chains - in nftables mode, the map and the chains of the feature
+          gate ``KubeProxyNFTablesLocalhostNodePorts`` are computed and no longer
+          reported as left over. The gate is on by default in kube-proxy 1.38, so
+          a new node with that version gets them. Existing tables get them only if
+          a running kube-proxy has the gate.
         - kube_nat_chains - no warning about ``nodeport_addresses`` if nftables mode
           has the node's address by default.
+        - kube_nat_chains - no warning about ``nodeport_addresses`` if the ConfigMap
+          has ``primary`` beside other values.
         - plan - control characters and Markdown in comments and in the names of chains,
           objects and hosts stay text in ``plan.md``. Control characters are also
           escaped in the error messages of modules.
@@ -325,6 +360,8 @@ releases:
           These playbooks no longer change the Services that the next plan or apply
           is compared with. ``cluster_snapshot`` has the option ``audit`` for this.
           An audit still fails if its input lets it compare no node.
+        - verify, explain - a route whose gateway is an address of the node, as Cilium
+          writes it, counts as a direct route. It no longer gives the warning ``pod-route``.
         - verify, explain - trace the outer packets of a tunnel with their true addresses
           and interface. Before, the addresses of the Nodes were assumed, which is
           wrong for a tunnel in a second network.
@@ -338,12 +375,22 @@ releases:
           writes the new rules before it removes the old ones, and ``state=absent``
           removes them from both dataplanes.
       minor_changes:
+        - 'A kube-proxy or Felix that is newer than any recorded version gets the
+          note ``not-recorded`` instead of a warning. Chains, sets and rules that
+          it may have added are no drift. The note ``unknown-additions`` names them.
+          Beside such additions of an unsupported version, a module writes only with
+          ``takeover: true``.'
         - A variable of a role whose value is an undefined variable is no longer ignored
           silently. A warning names it.
         - Audits and explain read Pods, Namespaces and network policies, and the archive
           of collect has them without commands and variables. Without the right to
           list a kind, a note says that it was not checked. docs/security.md has the
           new role.
+        - Audits, ``explain``, ``collect``, ``packet_trace`` and the readiness report
+          find ``iptables-save``, ``nft`` and ``ipset`` in k3s, MicroK8s and the containers
+          of kube-proxy and Felix, if the node's own are missing or too old. They
+          no longer need ``nsenter``. Runs that write still need these commands on
+          the node.
         - Effects of Calico's rules name pools, floating IPs and blocked ranges, such
           as ``pods of the pool default to the outside``. Each entry of ``traffic.changes``
           has the new key ``subject``.
@@ -352,6 +399,10 @@ releases:
           own parts of the tables ``calico``, and also undoes a switch of the dataplane.
         - If one check of an audit fails or lacks a part of the node state, the audit
           names it as ``not-diagnosed``, and reports the findings of all other checks.
+        - If the Python that Ansible uses on a node is older than 3.9, as on Ubuntu
+          20.04 and RHEL 8, modules, playbooks, the guard and the node agent use a
+          newer one that is installed. Otherwise the error names both versions and
+          a package.
         - In a plan with ``nodenet_current_endpoints``, the field ``chains`` of a
           group names the service ports that change, as the diff does.
         - Last-applied configurations and rollback snapshots now have format 3, and
@@ -361,10 +412,15 @@ releases:
         - On a cluster that changes, the nodes compare their rules themselves, as
           on a quiet cluster. The controller only checks the services that have changed
           during the request.
+        - The collection works with ansible-core 2.18, which kubespray requires. With
+          an older version, playbooks, roles, modules and the inventory plugin stop
+          with a sentence that names both versions.
         - 'The comparison of traffic has a budget of steps. If it cannot finish, ``traffic``
           has the changes that were found, ``complete: false`` and the reason in ``unfinished``.
           The diff, the table, Markdown and the page say so, an audit has the finding
           ``traffic-unknown``, and ``refuse`` refuses the plan.'
+        - The modules and the node agent no longer warn about native rules of nftables
+          in the chains of other programs.
         - The new playbook ``molecule_init`` copies a Molecule scenario into your
           repository. It applies your variables to containers with the names and addresses
           of your nodes, and tests your Services, masquerading, floating IPs and blocked
@@ -380,6 +436,10 @@ releases:
           the others.
         - The role ``node`` installs nft if ``calico_nat_dataplane`` is ``nftables``,
           and no iptables and ipset if no module needs them.
+        - The service account of ``follow`` may read Calico's ClusterInformation,
+          which tells the API group that Calico uses. With the earlier rights, ``follow``
+          chooses the group by the IPPools, and logs a warning if both groups have
+          some.
         - With ``--check --diff``, the modules list the options that change above
           the diff.
         - '``collect`` also stores the state of links, tunnels, neighbours and the
@@ -431,8 +491,13 @@ releases:
           IP.
         - molecule - the scenarios of the Calico modules run on Calico's nftables
           dataplane with ``NODENET_DATAPLANE=nftables``.
+        - nftables_readiness - knows that TCP node ports stay on ``127.0.0.1`` if
+          the feature gate ``KubeProxyNFTablesLocalhostNodePorts`` is on and ``nodePortAddresses``
+          has ``localhost``.
         - nftables_readiness - the findings ``calico_nested_pools`` and ``calico_interface_filter``
           name input on which Felix 3.32.1 crashes in its nftables dataplane.
+        - node_agent - the return value ``python`` is the path of an interpreter that
+          can run the agent.
         - plan - fails if a node would change and ``nodenet_fail_on`` has the new
           entry ``changes``. A list without it concerns only audits, as before.
         - "plan - table, page and Markdown begin with a switch of the mode or the\
@@ -443,6 +508,8 @@ releases:
         - verify - Calico's rules are compared on its nftables dataplane too, on live
           nodes, in saved files and in archives. Such a node was ``not compared``,
           and ``differs`` from saved files.
+        - verify - ``pod-not-programmed`` also covers the chains that Felix has for
+          kube-proxy's IPVS mode.
         - verify - ``verify.html`` and ``verify.json`` have a matrix of the nodes,
           with predicted and measured connections between their pods, and the causes.
         - verify - an audit needs less CPU time on each node, because a healthy node
@@ -451,6 +518,8 @@ releases:
           verdict of each part. ``verify.json`` has them as ``parts``.
         - verify - nodes share a line of the table if their messages differ only by
           their name, a process id or a path.
+        - verify - the new finding ``dns-cache`` reports a node-local DNS cache that
+          does not listen, or that a firewall keeps from the pods.
         - verify - with ``nodenet_connect``, an existing pod of each node connects
           to pods on three other nodes, asks the cluster's DNS and tries full-sized
           packets. This finds filters between nodes, faulty checksum offload and MTU
@@ -481,6 +550,10 @@ releases:
           and MAC address, the address that the CNI has chosen for a node, links that
           are down, hairpin mode and MTUs. The certain outage of a single other node
           makes a node ``broken``.'
+        - verify, explain, collect and nftables_readiness - with ``nodenet_access=pod``,
+          the nodes are read through privileged pods that the playbook creates and
+          deletes. The nodes need no SSH, Python or iptables. ``nodenet_pod_image``,
+          ``nodenet_pod_namespace`` and ``nodenet_pod_deadline`` configure the pods.
         - verify, merge_reports - compare the nodes with each other, also across slices.
           ``verify.json`` now has version 2, with the new key ``summaries``. Files
           of version 1 can still be merged.
@@ -492,6 +565,7 @@ releases:
     fragments:
       - 0.2.0.yml
       - audit-speed.yml
+      - borrowed-tools.yml
       - busy-audit.yml
       - calico-nftables-agent.yml
       - calico-nftables-audit.yml
@@ -505,7 +579,12 @@ releases:
       - links-and-saved-routes.yml
       - lost-requests.yml
       - molecule-for-users.yml
+      - native-rules.yml
+      - newer-versions.yml
+      - older-runtimes.yml
       - one-judge.yml
+      - platforms.yml
+      - pod-access.yml
       - pod-network.yml
       - policies.yml
       - reports-of-plans-and-audits.yml
