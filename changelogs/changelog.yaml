@@ -377,7 +377,7 @@ releases:
       minor_changes:
         - 'A kube-proxy or Felix that is newer than any recorded version gets the
           note ``not-recorded`` instead of a warning. Chains, sets and rules that
-          it may have added are no drift. The note ``unknown-additions`` names them.
+          it may have added are not reported as differences. The note ``unknown-additions`` names them.
           Beside such additions of an unsupported version, a module writes only with
           ``takeover: true``.'
         - A variable of a role whose value is an undefined variable is no longer ignored
