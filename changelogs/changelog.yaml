@@ -272,6 +272,9 @@ releases:
         - '``nodenet_hosts`` in ``group_vars`` or ``host_vars`` was ignored without
           a message, and the playbook ran on all hosts. Now a playbook that changes
           nodes fails before it changes one, and a playbook that only reads warns.'
+        - apply - accepts a plan that was made with another version of Python on the
+          controller. Python 3.13 writes another header into the compressed snapshot,
+          so the same cluster had another checksum.
         - apply - fail on a node that has the desired rules only under the armed guard
           of another run. Before, it was reported as unchanged, and then rolled back.
         - cluster inventory plugin - a value in ``compose`` that is no text, such
@@ -377,9 +380,9 @@ releases:
       minor_changes:
         - 'A kube-proxy or Felix that is newer than any recorded version gets the
           note ``not-recorded`` instead of a warning. Chains, sets and rules that
-          it may have added are not reported as differences. The note ``unknown-additions`` names them.
-          Beside such additions of an unsupported version, a module writes only with
-          ``takeover: true``.'
+          it may have added are not reported as differences. The note ``unknown-additions``
+          names them. Beside such additions of an unsupported version, a module writes
+          only with ``takeover: true``.'
         - A variable of a role whose value is an undefined variable is no longer ignored
           silently. A warning names it.
         - Audits and explain read Pods, Namespaces and network policies, and the archive
@@ -575,6 +578,7 @@ releases:
       - diff-options.yml
       - explain-destinations.yml
       - follow-beside-other-programs.yml
+      - gzip.yml
       - input-of-the-cluster.yml
       - links-and-saved-routes.yml
       - lost-requests.yml

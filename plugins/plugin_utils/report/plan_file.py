@@ -9,6 +9,7 @@ import hashlib
 import json
 import os
 from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import without_markers
@@ -24,6 +25,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.files import sha256_
 
 #: The parts of ``review``, which only a plan for current endpoints has.
 _REVIEW = {"objects": dict, "target_ports": dict, "modules": list, "hosts": dict, "changes": dict}
+#: The tenth byte of a gzip file, as Python writes it on Linux, on macOS, and from version 3.13 on.
+_GZIP_SYSTEMS = (3, 19, 255)
 
 
 def write_plan(path: str, content: Mapping[str, Any]) -> None:
@@ -62,12 +65,19 @@ def is_planned_input(plan: Mapping[str, Any], snapshot: str) -> bool:
         return not planned and not snapshot
     version = plan["snapshot"].get("format")
     if version not in (1, 2, 3, 4):
-        return planned == sha256_of(snapshot) or _has_same_rules(str(plan["snapshot"].get("path")), planned, snapshot)
+        return _has_checksum(Path(snapshot).read_bytes(), planned) or _has_same_rules(
+            str(plan["snapshot"].get("path")), planned, snapshot)
     items = load_items(snapshot) if version >= 3 else without_markers(load_items(snapshot))
     items = as_version_4(items) if version == 4 else as_version_3(items)
     documents = version_1.cluster_snapshots(items) if version == 1 else [
         {CLUSTER_SNAPSHOT.key: version, "apiVersion": "v1", "kind": "List", "items": items}]
-    return any(hashlib.sha256(compress_document(document)).hexdigest() == planned for document in documents)
+    return any(_has_checksum(compress_document(document), planned) for document in documents)
+
+
+def _has_checksum(content: bytes, sha256: str) -> bool:
+    """Return whether a snapshot has this checksum, or would have it if another controller had compressed it."""
+    variants = (content[:9] + bytes([system]) + content[10:] for system in _GZIP_SYSTEMS)
+    return any(hashlib.sha256(variant).hexdigest() == sha256 for variant in (content, *variants))
 
 
 def _has_same_rules(planned_path: str, sha256: str, snapshot: str) -> bool:

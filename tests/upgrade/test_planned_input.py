@@ -1,15 +1,23 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A plan from the time of version 4 of the cluster snapshot still matches its input, which now keeps more."""
+"""A plan still matches its input after an upgrade, on another controller, and after changes that concern no rule."""
 
 from __future__ import annotations
 
+import hashlib
+
+import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items, reduce_items
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import (
+    compress_document,
+    compress_items,
+    reduce_items,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import sha256_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.plan_file import is_planned_input
+from support.builders import service
 from support.calico_clusters import assemble
 
 #: That of the snapshot that the code of version 4 has made of the recorded cluster with this mask.
@@ -40,3 +48,17 @@ def test_the_conditions_of_nodes_do_not_outdate_a_plan(tmp_path):
     assert is_planned_input(plan, write("pressure.json.gz"))
     status["addresses"] = [{"type": "InternalIP", "address": "192.0.2.99"}]
     assert not is_planned_input(plan, write("moved.json.gz"))
+
+
+@pytest.mark.parametrize("version", [4, CLUSTER_SNAPSHOT.version])
+@pytest.mark.parametrize("system", [3, 19, 255], ids=["linux", "macos", "python-3.13"])
+def test_a_plan_stays_valid_on_a_controller_that_writes_another_gzip_header(tmp_path, version, system):
+    items = reduce_items([service()])
+    (tmp_path / "now.json.gz").write_bytes(compress_items(items))
+    planned = bytearray(compress_document({CLUSTER_SNAPSHOT.key: version, "apiVersion": "v1", "kind": "List",
+                                           "items": items}))
+    planned[9] = system
+    plan = {"snapshot": {"sha256": hashlib.sha256(planned).hexdigest(), "path": "deleted", "format": version}}
+    assert is_planned_input(plan, str(tmp_path / "now.json.gz"))
+    (tmp_path / "now.json.gz").write_bytes(compress_items(reduce_items([service("other")])))
+    assert not is_planned_input(plan, str(tmp_path / "now.json.gz"))
