@@ -12,9 +12,9 @@ from __future__ import annotations
 
 import functools
 import gc
+import importlib.util
 import json
 import os
-import runpy
 import shutil
 import signal
 import subprocess
@@ -93,7 +93,11 @@ def _preload() -> None:
         list(plugins.all(class_only=True))
 
     # Ansible imports the files of collections without Python's cache for compiled code.
-    compile_cached = runpy.run_path(str(Path(__file__).parent / "site/sitecustomize.py"))["_compile_cached"]
+    # runpy would ask Ansible's importer, which takes each path inside a collection for a directory.
+    site = importlib.util.spec_from_file_location("nodenet_site", Path(__file__).parent / "site/sitecustomize.py")
+    module = importlib.util.module_from_spec(site)
+    site.loader.exec_module(module)
+    compile_cached = module._compile_cached
     # With its path in a comment, a file does not share its entry with its copy in an archive.
     _collection_finder.compile = lambda source, filename, **_options: compile_cached(
         filename, os.fsencode(source) + f"\n# {filename}".encode())

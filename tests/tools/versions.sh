@@ -54,7 +54,7 @@ install_packages() {
     mkdir -p "$packages"
     python -m pip install --quiet --disable-pip-version-check --upgrade --target "$packages" \
         --python-version "$version" --only-binary :all: --ignore-requires-python \
-        ansible-core netaddr jmespath pytest pytest-timeout pytest-xdist hypothesis PyYAML
+        ansible-core netaddr jmespath pytest pytest-timeout pytest-xdist hypothesis PyYAML markdown-it-py
 }
 
 # Build an execution environment with the collection. Its dependencies come from $VENV, not from a Galaxy server.
