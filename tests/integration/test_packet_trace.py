@@ -102,7 +102,8 @@ def test_all_nftables_tables_are_evaluated(nft_node: Node, table: str) -> None:
     nft_node.exec("nft", f"add table {table}; add chain {table} c {{ type filter hook forward priority 5; }};"
                          f"add rule {table} c tcp sport 80 reject")
     (end,) = trace(nft_node, source="10.244.3.3", source_port=40000)["ends"]
-    assert end["cause"]["text"] == f"replies are rejected by the rule `tcp sport 80 reject` in chain c of table {table}"
+    name = "filter" if table == "ip filter" else table
+    assert end["cause"]["text"] == f"replies are rejected by the rule `tcp sport 80 reject` in chain c of table {name}"
 
 
 def test_only_a_certain_drop_gets_the_advice_to_accept(nft_node: Node) -> None:

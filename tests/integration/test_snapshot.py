@@ -87,7 +87,8 @@ def test_a_snapshot_is_not_reduced_again(nodes: dict[str, Node], tmp_path: Path)
     assert found["source"] == str(tmp_path / "cluster")
     assert found["calico"] is True
     assert set(found) <= {"changed", "source", "path", "sha256", "counts", "services", "lost_services", "overlaps",
-                          "calico", "changes", "notes", "failed", "warnings", "exception", "deprecations"}
+                          "calico", "changes", "notes", "workloads", "failed", "warnings", "exception",
+                          "deprecations"}
 
 
 REFUSED = {
