@@ -95,7 +95,7 @@ class ActionModule(ActionBase):
         variables = Variables.of_task(self, self._variables)
         variables.check_nested()
         # This refuses a wrong value also if no node is read.
-        wants_pod(Variables.of_task(self, self._variables).get)
+        wants_pod(variables.get)
         problem = ignored_pattern(variables, self._task)
         if problem:
             Display().warning(problem)

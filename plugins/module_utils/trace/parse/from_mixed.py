@@ -9,6 +9,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
+    CHAIN_PREFIXES,
     has_placeholder,
     is_placeholder,
 )
@@ -35,7 +36,7 @@ class NativePart:
                     self.texts[rule] = listed[index] if len(listed) == len(rules) else f"{rule.rpartition(' ')[0]} NFT"
         #: The chains that iptables does not show.
         self.chains = {name: chain.rules for name, chain in listing.chains.items()
-                       if name not in table.chains and not name.startswith(("KUBE-", "cali-"))}
+                       if name not in table.chains and not name.startswith(CHAIN_PREFIXES)}
 
     def model(self, name: str, table: Table, host: Host, cache: dict[object, Any]) -> MixedTable:
         """Return the model of the table, or of a changed copy of it."""
