@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import Settings
@@ -12,6 +14,16 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model imp
 #: Its value is the id of the run.
 LABEL = "nodenet.metal/run"
 CONTAINER = "nodenet"
+_PREFIX = "nodenet-"
+
+
+def is_access_pod(name: str, labels: Mapping[str, Any], is_host_network: bool, containers: Collection[Any]) -> bool:
+    """Return whether :meth:`Manifests.pod` has built a pod. The label is no proof, because any pod can have it.
+
+    ``containers``: their names. A webhook can have added some.
+    """
+    match = re.fullmatch(rf"{_PREFIX}(\w+)-\d+", name)
+    return match is not None and match[1] == labels.get(LABEL) and is_host_network and CONTAINER in containers
 
 
 class Manifests(NamedTuple):
@@ -23,7 +35,7 @@ class Manifests(NamedTuple):
     @property
     def name(self) -> str:
         """The name of the Job, with which the names of the pods begin."""
-        return f"nodenet-{self.run_id}"
+        return _PREFIX + self.run_id
 
     @property
     def selector(self) -> str:
@@ -39,6 +51,10 @@ class Manifests(NamedTuple):
     def jobs_path(self) -> str:
         """The API path of the Jobs."""
         return f"/apis/batch/v1/namespaces/{self.settings.namespace}/jobs"
+
+    def pod_name(self, number: int) -> str:
+        """Return the name of one pod of this run."""
+        return f"{self.name}-{number}"
 
     def pod(self, name: str, node: str, image: str, job_uid: str) -> dict[str, Any]:
         """Return a privileged pod that waits for commands. ``job_uid``: its owner; empty if it has none.

@@ -83,7 +83,7 @@ class Pods:
                 with suppress(PodError):
                     node = nodes.of(target)
                     if node.name not in self._by_node:
-                        new.append(_Pod(f"{self.manifests.name}-{len(self._by_node)}", node, target.image))
+                        new.append(_Pod(self.manifests.pod_name(len(self._by_node)), node, target.image))
                         self._by_node[node.name] = new[-1]
             for pod in new:
                 pod.problem = pod.node.obstacle

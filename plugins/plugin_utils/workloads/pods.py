@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     Pod,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import LABEL
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import is_access_pod
 
 
 def parse_pod(item: Mapping[str, Any], read_at: float) -> Pod | None:
@@ -26,11 +26,14 @@ def parse_pod(item: Mapping[str, Any], read_at: float) -> Pod | None:
     pod = KubernetesObject(POD, item, [])
     meta, spec, status = (pod.mapping(item, key, key) for key in ("metadata", "spec", "status"))
     phase = pod.text(status, "phase", "status.phase")
-    if phase in ("Succeeded", "Failed") or LABEL in pod.labels:
+    if phase in ("Succeeded", "Failed"):
+        return None
+    containers, is_host_network = list(_containers(pod, spec)), pod.flag(spec, "hostNetwork", "spec.hostNetwork", False)
+    if is_access_pod(pod.name, pod.labels, is_host_network, [container.get("name") for container in containers]):
         return None
     conditions = {pod.text(condition, "type", "status.conditions[].type"): condition
                   for condition in pod.mappings(status, "conditions", "status.conditions")}
-    ready, containers = conditions.get("Ready", {}), list(_containers(pod, spec))
+    ready = conditions.get("Ready", {})
     states = [state for key in ("initContainerStatuses", "containerStatuses")
               for state in pod.mappings(status, key, f"status.{key}")]
     created = time_of(pod, meta, "creationTimestamp")
@@ -41,7 +44,7 @@ def parse_pod(item: Mapping[str, Any], read_at: float) -> Pod | None:
     return Pod(
         pod.namespace, pod.name, node, _addresses(pod, status), labels_of(pod, pod.labels, "metadata.labels"),
         [port for container in containers for port in _ports(pod, container)],
-        pod.flag(spec, "hostNetwork", "spec.hostNetwork", False), phase, is_ready,
+        is_host_network, phase, is_ready,
         "" if is_ready else one_line(_unready_reason(pod, node, conditions, containers, states)), is_terminating,
         created, changed,
         phase == "Running" and not is_terminating and (not read_at or read_at - changed >= SETTLING_SECONDS),

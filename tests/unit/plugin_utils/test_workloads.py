@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import time
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
@@ -18,6 +19,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     Workloads,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import pod_named
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import Manifests
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import reduce_workload
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.findings import cluster_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads, read_marker
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import store_workloads, workloads_of_node
@@ -70,8 +74,20 @@ def test_only_a_pod_that_has_run_for_a_while_is_settled():
 
 
 def test_the_pods_of_another_audit_are_no_workloads():
-    items = [WEB, pod("nodenet-1-0", metadata={"labels": {"nodenet.metal/run": "1"}}), read_marker(POD, time.time())]
-    assert [entry.name for entry in ClusterWorkloads(items).all.pods] == ["web"]
+    manifests = Manifests("0123456789", SimpleNamespace(deadline=60))
+    own = manifests.pod(manifests.pod_name(12), "node1", "image", "")
+    for item in (own, reduce_workload(own)):
+        assert [entry.name for entry in ClusterWorkloads([WEB, item]).all.pods] == ["web"]
+
+
+@pytest.mark.parametrize(("name", "container", "host_network"), [
+    ("db", "main", False), ("db", "nodenet", True), ("nodenet-2-0", "nodenet", True),
+    ("nodenet-1-0-copy", "nodenet", True), ("nodenet-1-0", "main", True), ("nodenet-1-0", "nodenet", False)])
+def test_the_label_of_an_audit_does_not_hide_a_pod_of_a_user(name, container, host_network):
+    labelled = pod(name, "10.244.1.7", labels={"app": "db", "nodenet.metal/run": "1"}, hostNetwork=host_network,
+                   containers=[{"name": container}])
+    assert [finding.code for finding in findings(selecting({"app": "db"}, "http"), labelled)] == ["unknown-target-port"]
+    assert pod_named("default", name, [labelled], "source").addresses == ["10.244.1.7"]
 
 
 def test_the_pods_of_a_snapshot_are_not_taken_for_all_pods():
