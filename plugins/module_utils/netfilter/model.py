@@ -16,6 +16,7 @@ from typing import Callable, NamedTuple
 IPV4 = "ipv4"
 IPV6 = "ipv6"
 FAMILIES = (IPV4, IPV6)
+IPTABLES_TABLES = ("raw", "mangle", "nat", "filter", "security")
 
 #: Positions of a jump. ``HEAD`` and ``LAST``: always above or below all foreign rules. ``INSERT`` and ``APPEND``: an
 #: existing jump is right wherever it stands, and a missing one is inserted at the top or at the bottom.

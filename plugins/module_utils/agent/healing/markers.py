@@ -10,12 +10,15 @@ rules of a large node that often would be too slow.
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import iptables_of_backend
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules, is_dormant
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import is_dormant
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_sets import has_elements
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import HAS_RULE, HAS_RULES
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
@@ -91,8 +94,10 @@ def _missing_in_nftables(markers: Mapping[str, Any]) -> Iterator[str]:
         if not has_rules(family, table, chain):
             yield f"rules of chain {chain} in nftables table {family} {table}"
     for family, table in sorted({marker[:2] for marker in chains}):
-        if is_dormant(family, table):
-            yield f"hooks of the dormant nftables table {family} {table}"
+        # A table that cannot be read lacks its rules, which is reported above.
+        with suppress(NetfilterError):
+            if is_dormant(family, table):
+                yield f"hooks of the dormant nftables table {family} {table}"
     for family, table, name, needs_elements in markers.get("nftables_sets", ()):
         is_filled = has_elements(str(family), str(table), str(name))
         if is_filled is None:

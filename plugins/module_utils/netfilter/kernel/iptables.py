@@ -23,11 +23,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nat
     chain_policies,
     has_chain,
     has_native_rule,
-    is_switched_off,
     native_chains,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import is_dormant
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPTABLES_TABLES, IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import (
     Dump,
     chain_lines,
@@ -44,7 +44,6 @@ _ERROR_LINE = re.compile(r"line:? (\d+)")
 _INCOMPATIBLE = re.compile(r"[Tt]able `?(\w+)'? is incompatible")
 #: Errors of the nft commands for a chain that they cannot show. Version 1.8.9 also calls a missing chain incompatible.
 _NOT_SHOWN = re.compile("is incompatible|Parsing nftables rule failed|No chain")
-_TABLES = ("raw", "mangle", "nat", "filter", "security")
 #: How many chains one process lists. Its run time grows with the square of their number.
 _LISTED_AT_ONCE = 500
 _VERSION = re.compile(r"v(\d+)\.(\d+)(?:\.(\d+))?")
@@ -84,7 +83,7 @@ class Iptables:
         return self.backend == NFT and () < self.version < (1, 8, 8)
 
     def save(self, tables: Sequence[str]) -> Dump:
-        """Read all rules. Raises ``SaveFormatError`` if one of ``tables`` cannot be read.
+        """Read all rules. Raises ``NetfilterError`` if one of ``tables`` cannot be read.
 
         Chains with rules that only ``nft`` can show have placeholders; see ``native_rules.py``.
         """
@@ -98,11 +97,11 @@ class Iptables:
     def _with_native_rules(self, dump: Dump) -> Dump:
         """Replace the native rules that the commands have printed, because their texts can be wrong."""
         listings = {block.partition("\n")[0]: block for block in ("\n" + dump.text).split("\n*")}
-        tables = [table for table in _TABLES if table in listings]
+        tables = [table for table in IPTABLES_TABLES if table in listings]
         chains = [(table, chain) for table in tables
                   for chain in native_chains(self.family, table, listings[table], self.version)
                   if (table, chain) not in self._not_shown]
-        native = {table for table, _chain in chains} | {name for name in tables if is_switched_off(self.family, name)}
+        native = {table for table, _chain in chains} | {name for name in tables if is_dormant(self.family, name)}
         if not native:
             return dump
         self._not_shown += chains
@@ -126,7 +125,7 @@ class Iptables:
 
     def _save_by_table(self) -> Dump:
         dumps = [self._save_shown("-t", table) or self._save_by_chain(table)
-                 for table in _TABLES if chain_policies(self.family, table)]
+                 for table in IPTABLES_TABLES if chain_policies(self.family, table)]
         return Dump("".join(dump.text for dump in dumps), (notice for dump in dumps for notice in dump.notices))
 
     def _save_by_chain(self, table: str) -> Dump:

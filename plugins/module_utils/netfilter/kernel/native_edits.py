@@ -18,14 +18,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nat
     RULE_CHAIN,
     RULE_HANDLE,
     RuleHandle,
-    name_attribute,
-    table_request,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import rules_by_handle
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
     Netlink,
     attribute,
+    name_attribute,
+    table_request,
 )
 
 _DELETE_RULE = 0xA08
@@ -42,7 +42,7 @@ class SplitInput(NamedTuple):
 
 
 def split_input(family: str, text: str, chains: Collection[tuple[str, str]]) -> SplitInput:
-    """Take the deletions in some chains, given by table and name, out of an input. Raises ``SaveFormatError``."""
+    """Take the deletions in some chains, given by table and name, out of an input. Raises ``NetfilterError``."""
     before: list[RuleHandle] = []
     after: list[RuleHandle] = []
     blocks = text.split("\nCOMMIT\n") if chains else [text]

@@ -10,19 +10,15 @@ to. ``iptables-restore`` rejects a placeholder.
 
 from __future__ import annotations
 
-import errno
 import re
-import socket
-import struct
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import SaveFormatError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_NETFILTER,
-    Netlink,
-    attribute,
     attributes,
+    name_attribute,
+    table_objects,
+    text_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 
@@ -33,9 +29,7 @@ BUILT_IN = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
 is_placeholder = re.compile(r"-m nft --handle \d+ -j \S+$").search
 
 # Constants of linux/netfilter/nf_tables.h.
-_GET_TABLE, _GET_CHAIN, _GET_RULE, _GET_SET = 0xA01, 0xA04, 0xA07, 0xA0A
-_HEADER_BYTES = 4
-_TABLE, _TABLE_FLAGS, _DORMANT = 1, 2, 1
+_GET_CHAIN, _GET_RULE, _GET_SET = 0xA04, 0xA07, 0xA0A
 _CHAIN_NAME, _CHAIN_POLICY = 3, 5
 RULE_CHAIN, RULE_HANDLE, _RULE_EXPRESSIONS = 2, 3, 4
 #: What iptables compares without an extension, by key of ``meta``.
@@ -69,23 +63,18 @@ def has_placeholder(rules: Iterable[str]) -> bool:
 
 
 def chain_policies(family: str, table: str) -> dict[str, str]:
-    """Return the chains of a table with their policies, ``-`` for none. Raises ``SaveFormatError``."""
-    return {text_of(chain[_CHAIN_NAME]): _policy(chain) for chain in _read(family, table, _GET_CHAIN)}
-
-
-def is_switched_off(family: str, table: str) -> bool:
-    """Return whether a table is dormant, which ``iptables-save`` does not tell. Raises ``SaveFormatError``."""
-    return any(number_of(fields, _TABLE_FLAGS) & _DORMANT for fields in _read(family, table, _GET_TABLE))
+    """Return the chains of a table with their policies, ``-`` for none. Raises ``NetfilterError``."""
+    return {text_of(chain[_CHAIN_NAME]): _policy(chain) for chain in table_objects(family, table, _GET_CHAIN)}
 
 
 def read_rules(family: str, table: str, chain: str) -> list[dict[int, bytes]]:
-    """Return the attributes of each rule in a chain. Raises ``SaveFormatError``."""
-    return _read(family, table, _GET_RULE, name_attribute(RULE_CHAIN, chain))
+    """Return the attributes of each rule in a chain. Raises ``NetfilterError``."""
+    return table_objects(family, table, _GET_RULE, name_attribute(RULE_CHAIN, chain))
 
 
 def has_chain(family: str, table: str, chain: str) -> bool:
-    """Return whether a chain exists. Raises ``SaveFormatError``."""
-    return bool(_read(family, table, _GET_CHAIN, name_attribute(_CHAIN_NAME, chain), is_single=True))
+    """Return whether a chain exists. Raises ``NetfilterError``."""
+    return bool(table_objects(family, table, _GET_CHAIN, name_attribute(_CHAIN_NAME, chain), is_single=True))
 
 
 def native_chains(family: str, table: str, listing: str, version: tuple[int, ...]) -> list[str]:
@@ -94,7 +83,7 @@ def native_chains(family: str, table: str, listing: str, version: tuple[int, ...
     The chains of Kubernetes and Calico are too many to read them twice, and an added rule is a difference whatever its
     text is. They are read only if the table has a set, because a rule with a set can look like the right one.
     """
-    skipped = "" if _read(family, table, _GET_SET) else f"(?!{'|'.join(CHAIN_PREFIXES)})"
+    skipped = "" if table_objects(family, table, _GET_SET) else f"(?!{'|'.join(CHAIN_PREFIXES)})"
     return [chain for chain in re.findall(rf"\n:{skipped}(\S+) ", listing)
             if has_native_rule(family, table, chain, version)]
 
@@ -144,35 +133,6 @@ def number_of(fields: dict[int, bytes], kind: int) -> int:
 def value_of(fields: dict[int, bytes], kind: int) -> bytes:
     """Return the constant in an attribute of an expression."""
     return dict(attributes(fields.get(kind, b""))).get(1, b"")
-
-
-def text_of(value: bytes) -> str:
-    """Return an attribute as text."""
-    return value.partition(b"\0")[0].decode("utf-8", "surrogateescape")
-
-
-def table_request(family: str, table: str) -> bytes:
-    """Return the beginning of each request about a table."""
-    return (struct.pack("=BBH", socket.AF_INET if family == IPV4 else socket.AF_INET6, 0, 0)
-            + name_attribute(_TABLE, table))
-
-
-def name_attribute(kind: int, name: str) -> bytes:
-    """Return an attribute with a name."""
-    return attribute(kind, name.encode("utf-8", "surrogateescape") + b"\0")
-
-
-def _read(family: str, table: str, kind: int, selector: bytes = b"", is_single: bool = False) -> list[dict[int, bytes]]:
-    try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            messages = (link.request if is_single else link.dump)(kind, table_request(family, table) + selector)
-    except OSError as error:
-        if error.errno == errno.ENOENT:
-            return []
-        raise SaveFormatError(f"{family}: table {table} cannot be read from the kernel: {error}") from None
-    # For some kinds, the kernel sends the objects of all tables.
-    objects = (dict(attributes(message, _HEADER_BYTES)) for message in messages)
-    return [fields for fields in objects if text_of(fields.get(_TABLE, b"")) == table]
 
 
 def _policy(chain: dict[int, bytes]) -> str:

@@ -26,10 +26,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nat
     kind_of,
     number_of,
     read_rules,
-    text_of,
     value_of,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import attributes
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import attributes, text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, chain_lines
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import quote
@@ -57,7 +56,7 @@ def placeholder(chain: str, number: int, target: str, known: Sequence[str] = ())
 
 
 def rules_by_handle(family: str, table: str, chain: str) -> dict[RuleHandle, str]:
-    """Return the rules and placeholders of a chain. Raises ``SaveFormatError``."""
+    """Return the rules and placeholders of a chain. Raises ``NetfilterError``."""
     return {RuleHandle(table, chain, number_of(rule, RULE_HANDLE)): _rule_text(family, chain, rule)
             for rule in read_rules(family, table, chain)}
 

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Send requests to the kernel over netlink and read the answers."""
+"""Send requests to the kernel over netlink and read the answers, also about the tables of nftables."""
 
 from __future__ import annotations
 
@@ -10,6 +10,9 @@ import os
 import socket
 import struct
 from collections.abc import Iterator
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 
 # Constants of linux/netlink.h.
 NETLINK_ROUTE = 0
@@ -26,6 +29,10 @@ _HEADER = struct.Struct("=IHHII")
 _ATTRIBUTE = struct.Struct("=HH")
 #: Removes the two flag bits from the type of an attribute.
 _TYPE_MASK = 0x3FFF
+# Constants of linux/netfilter/nf_tables.h.
+_GET_TABLE, _TABLE_NAME, _TABLE_FLAGS, _DORMANT = 0xA01, 1, 2, 1
+_FAMILY_HEADER = struct.Struct("=BBH")
+_FAMILY_NUMBERS = {IPV4: socket.AF_INET, "ip": socket.AF_INET, IPV6: socket.AF_INET6, "ip6": socket.AF_INET6}
 
 _RECEIVE_BYTES = 1 << 18
 _MAX_ATTEMPTS = 5
@@ -113,3 +120,42 @@ def attributes(data: bytes, start: int = 0) -> Iterator[tuple[int, bytes]]:
 def attribute(kind: int, value: bytes) -> bytes:
     """Return an encoded attribute with padding. Nested attributes need the flag 0x8000 in ``kind``."""
     return _ATTRIBUTE.pack(4 + len(value), kind) + value + b"\0" * (-len(value) % 4)
+
+
+def name_attribute(kind: int, name: str) -> bytes:
+    """Return an attribute with a name."""
+    return attribute(kind, name.encode("utf-8", "surrogateescape") + b"\0")
+
+
+def text_of(value: bytes) -> str:
+    """Return an attribute as text."""
+    return value.partition(b"\0")[0].decode("utf-8", "surrogateescape")
+
+
+def table_request(family: str, table: str) -> bytes:
+    """Return the beginning of each request about a table of nftables. ``family``: ours or that of nft."""
+    return _FAMILY_HEADER.pack(_FAMILY_NUMBERS[family], 0, 0) + name_attribute(_TABLE_NAME, table)
+
+
+def table_objects(family: str, table: str, kind: int, selector: bytes = b"",
+                  is_single: bool = False) -> list[dict[int, bytes]]:
+    """Return the attributes of a table's objects of one kind; none if it does not exist. Raises ``NetfilterError``.
+
+    ``is_single``: the request names one object.
+    """
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            messages = (link.request if is_single else link.dump)(kind, table_request(family, table) + selector)
+    except OSError as error:
+        if error.errno == errno.ENOENT:
+            return []
+        raise NetfilterError(f"table {family} {table} cannot be read from the kernel: {error}") from None
+    # For some kinds, the kernel sends the objects of all tables.
+    objects = (dict(attributes(message, _FAMILY_HEADER.size)) for message in messages)
+    return [fields for fields in objects if text_of(fields.get(_TABLE_NAME, b"")) == table]
+
+
+def is_dormant(family: str, table: str) -> bool:
+    """Return whether a table exists and is switched off. Raises ``NetfilterError``."""
+    return any(int.from_bytes(fields.get(_TABLE_FLAGS, b""), "big") & _DORMANT
+               for fields in table_objects(family, table, _GET_TABLE, is_single=True))

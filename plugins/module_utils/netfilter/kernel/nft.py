@@ -5,8 +5,6 @@
 
 from __future__ import annotations
 
-import errno
-import socket
 import struct
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
@@ -21,8 +19,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipt
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
     Netlink,
-    attribute,
     attributes,
+    name_attribute,
+    table_objects,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool, run_tool
 
@@ -30,11 +29,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.pro
 _GET_RULE = 0xA07
 _GET_CHAIN, _CHAIN_NAME, _SET_NAME = 0xA04, 3, 2
 _RULE_CHAIN, _RULE_HANDLE = 2, 3
-_FAMILY_NUMBERS = {"ip": socket.AF_INET, "ip6": socket.AF_INET6}
 
 _NFT_GET_TABLE = 0xA01
-_NFTA_TABLE_NAME, _NFTA_TABLE_FLAGS, _NFTA_TABLE_USE, _NFTA_TABLE_HANDLE = 1, 2, 3, 4
-_TABLE_DORMANT = 0x1
+_NFTA_TABLE_NAME, _NFTA_TABLE_USE, _NFTA_TABLE_HANDLE = 1, 3, 4
 _NFT_GET_SET, _SET_TABLE, _SET_USER_DATA = 0xA0A, 1, 13
 #: What nft stores with a set: the entries for keys and values, and the kind of a constant expression.
 _TYPE_EXPRESSIONS, _CONSTANT = (3, 4), struct.pack("=I", 4)
@@ -97,33 +94,18 @@ def has_rules(family: str, table: str, chain: str) -> bool:
 
 def rule_attributes(family: str, table: str, chain: str) -> list[dict[int, bytes]]:
     """Return what the kernel has of each rule in a chain. Raises ``NetfilterError``."""
-    return _dump(_GET_RULE, family, table, attribute(_RULE_CHAIN, chain.encode() + b"\0"))
+    return table_objects(family, table, _GET_RULE, name_attribute(_RULE_CHAIN, chain))
 
 
 def chain_attributes(family: str, table: str) -> dict[str, dict[int, bytes]]:
     """Return what the kernel has of each chain in a table, by name. Raises ``NetfilterError``."""
-    return {_text(fields[_CHAIN_NAME]): fields for fields in _dump(_GET_CHAIN, family, table)}
+    return {_text(fields[_CHAIN_NAME]): fields for fields in table_objects(family, table, _GET_CHAIN)}
 
 
 def chains_and_sets(family: str, table: str) -> list[str]:
     """Return the names of the chains and sets of a table, without running ``nft``. Raises ``NetfilterError``."""
     return [*chain_attributes(family, table),
-            *(_text(fields[_SET_NAME]) for fields in _dump(_NFT_GET_SET, family, table))]
-
-
-def _dump(kind: int, family: str, table: str, selector: bytes = b"") -> list[dict[int, bytes]]:
-    """Return the attributes of a table's objects of one kind; none if the table does not exist."""
-    header, name = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0), table.encode() + b"\0"
-    try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            messages = link.dump(kind, header + attribute(_NFTA_TABLE_NAME, name) + selector)
-    except OSError as error:
-        if error.errno == errno.ENOENT:
-            return []
-        raise NetfilterError(f"table {family} {table} cannot be read: {error}") from None
-    # For some kinds, the kernel sends the objects of all tables.
-    objects = (dict(attributes(message, len(header))) for message in messages)
-    return [fields for fields in objects if fields.get(_NFTA_TABLE_NAME) == name]
+            *(_text(fields[_SET_NAME]) for fields in table_objects(family, table, _NFT_GET_SET))]
 
 
 class TableHandles(NamedTuple):
@@ -140,7 +122,7 @@ def read_handles(family: str, table: str, chains: Iterable[str]) -> TableHandles
     """Return the handles of a table and of the rules in some chains; None if the table does not exist."""
     rules = {chain: [int.from_bytes(rule[_RULE_HANDLE], "big") for rule in rule_attributes(family, table, chain)]
              for chain in chains}
-    for fields in _dump(_NFT_GET_TABLE, family, table):
+    for fields in table_objects(family, table, _NFT_GET_TABLE):
         handle, objects = (int.from_bytes(fields.get(key, b""), "big") for key in (_NFTA_TABLE_HANDLE, _NFTA_TABLE_USE))
         return TableHandles(handle, objects, rules)
     return None
@@ -159,18 +141,6 @@ def nft_tables() -> list[str]:
 
 def _text(name: bytes) -> str:
     return name.rstrip(b"\0").decode("utf-8", "replace")
-
-
-def is_dormant(family: str, table: str) -> bool:
-    """Return whether a table exists and is switched off, without running ``nft``."""
-    header = struct.pack("=BBH", _FAMILY_NUMBERS[family], 0, 0)
-    try:
-        with Netlink(NETLINK_NETFILTER) as link:
-            messages = link.request(_NFT_GET_TABLE, header + attribute(_NFTA_TABLE_NAME, table.encode() + b"\0"))
-    except OSError:
-        return False
-    return any(kind == _NFTA_TABLE_FLAGS and int.from_bytes(value, "big") & _TABLE_DORMANT
-               for message in messages for kind, value in attributes(message, len(header)))
 
 
 def tables_of_newer_nft() -> list[str]:

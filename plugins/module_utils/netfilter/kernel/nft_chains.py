@@ -15,10 +15,13 @@ import struct
 from collections.abc import Callable, Collection, Mapping
 from functools import cache
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import attribute, attributes
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
+    attribute,
+    attributes,
+    is_dormant,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import (
     chain_attributes,
-    is_dormant,
     rule_attributes,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table

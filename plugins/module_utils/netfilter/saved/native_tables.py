@@ -18,7 +18,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nat
     CHAIN_PREFIXES,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import placeholder, table_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6, DesiredState, Table
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
+    IPTABLES_TABLES,
+    IPV6,
+    DesiredState,
+    Table,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import meanings
@@ -33,7 +38,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.list
     iptables_rule,
 )
 
-_TABLES = ("raw", "mangle", "nat", "filter", "security")
 _LEFT_OUT = re.compile(r"(?m)^# Table `(\w+)' is incompatible.*$")
 #: The last table, if iptables-save has failed at one of its rules.
 _UNFINISHED = re.compile(r"(?ms)^\*\w+\r?$(?!.*^COMMIT).*")
@@ -53,7 +57,7 @@ _has_extension = re.compile(r"-m (?!tcp |udp |comment )|-j \S+ -").search
 
 def with_missing_tables(text: str, family: str, listings: Mapping[str, str]) -> str:
     """Return the output of ``iptables-save`` with the tables that it could not show, as far as nft has listed them."""
-    listed = [name for name in _TABLES if f"{NFT_FAMILIES[family]} {name}" in listings]
+    listed = [name for name in IPTABLES_TABLES if f"{NFT_FAMILIES[family]} {name}" in listings]
     missing = [name for name in _LEFT_OUT.findall(text) if name in listed]
     unfinished = _UNFINISHED.search(text) if "(nf_tables)" in text else None
     if unfinished and unfinished[0].split()[0][1:] in listed:
