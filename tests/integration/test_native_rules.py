@@ -189,7 +189,7 @@ def test_a_native_rule_that_looks_like_a_jump_of_kube_proxy_is_neither_counted_n
     load(wired, f"flush chain ip nat PREROUTING\nadd rule ip nat PREROUTING {rule}\n")
     assert audit_live(wired.node, objects(wired), **OPTIONS)["changed"]
     assert wired.node.module(**_cluster(wired))["changed"] and connects(wired, LONG)
-    wired.node.module(state="absent")
+    assert not wired.node.module(state="absent").get("failed")
     assert rule in wired.node.exec("nft", "-s", "list chain ip nat PREROUTING")
 
 

@@ -78,6 +78,73 @@ def test_native_jumps_to_owned_chains_stay(nft_node: Node) -> None:
     assert native_rules(nft_node) == native
 
 
+#: Commands that make a native rule lead to KUBE-SERVICES, and the chain that has the rule.
+NATIVE_JUMPS = {
+    "with a condition": ("add rule ip nat OUTPUT ct state new jump KUBE-SERVICES", "OUTPUT"),
+    "above our jump": ("insert rule ip nat OUTPUT meta skuid 5 goto KUBE-SERVICES", "OUTPUT"),
+    "bare": ("add rule ip nat OUTPUT jump KUBE-SERVICES", "OUTPUT"),
+    "misprinted": ("add rule ip nat PREROUTING tcp dport { 23, 25 } counter jump KUBE-SERVICES", "PREROUTING"),
+    "in a map": ("add rule ip nat OUTPUT ip daddr vmap { 192.0.2.7 : jump KUBE-SERVICES, 192.0.2.8 : drop }", "OUTPUT"),
+    "in a named map": ("add map ip nat ways { type ipv4_addr : verdict; elements = { 192.0.2.7 : goto KUBE-SERVICES }; "
+                       "}; add chain ip nat vpn; add rule ip nat vpn ip daddr vmap @ways", "vpn"),
+    "in a base chain": ("add chain ip nat early { type nat hook output priority -110; }; "
+                        "add rule ip nat early ct state new jump KUBE-SERVICES", "early"),
+}
+
+
+def foreign_jumps(one: Node) -> list[str]:
+    """Return the rules of ``NATIVE_JUMPS`` with their handles. Our jumps in this table have a match of iptables."""
+    lines = one.exec("nft", "--handle", "--stateless", "list", "table", "ip", "nat").splitlines()
+    return [line for line in lines if re.search("(jump|goto) KUBE-SERVICES|@ways", line) and "comment" not in line
+            and not re.match(r"\s*counter jump", line)]
+
+
+@pytest.mark.sampled(every=7)
+@pytest.mark.parametrize("name", NATIVE_JUMPS)
+def test_removal_keeps_only_the_chain_that_a_native_rule_needs(nft_node: Node, name: str) -> None:
+    commands, user = NATIVE_JUMPS[name]
+    nft_node.module(**INLINE)
+    nft_node.exec("nft", commands)
+    native = foreign_jumps(nft_node)
+    warning = ("ipv4 nat: chain KUBE-SERVICES is no longer needed. It is emptied and not deleted, because a foreign "
+               f"rule in chain {user} leads to it")
+    for check, changed in ((True, True), (False, True), (False, False)):
+        result = nft_node.module(state="absent", check=check)
+        assert not result.get("failed"), result["msg"]
+        assert (result["changed"], result.get("warnings")) == (changed, [warning])
+    assert native and foreign_jumps(nft_node) == native
+    assert re.findall(r"KUBE-[\w-]+", ruleset(nft_node)) == ["KUBE-SERVICES"] * 2
+    assert re.search(r"chain KUBE-SERVICES {\s*}", ruleset(nft_node))
+    assert nft_node.module(**INLINE)["changed"] and not nft_node.module(**INLINE)["changed"]
+    assert foreign_jumps(nft_node) == native
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("rule", ["POSTROUTING ct state new", "vpn counter"])
+def test_removal_keeps_a_shared_chain_that_a_foreign_rule_needs(nft_node: Node, rule: str) -> None:
+    nft_node.module(module=calico_masq, **MASQ)
+    nft_node.exec("nft", f"add chain ip nat vpn; add rule ip nat {rule} jump cali-POSTROUTING")
+    for changed in (True, False):
+        result = nft_node.module(module=calico_masq, state="absent")
+        assert not result.get("failed"), result["msg"]
+        assert result["changed"] == changed and "cali-POSTROUTING is no longer needed" in str(result["warnings"])
+    assert re.findall(r"cali-[\w-]+", ruleset(nft_node)) == ["cali-POSTROUTING"] * 2
+    assert re.search(rf"{rule.partition(' ')[2]} jump cali-POSTROUTING", ruleset(nft_node))
+
+
+@pytest.mark.slow
+def test_a_rollback_keeps_a_new_chain_that_a_native_rule_needs(nft_agent: Agent) -> None:
+    one = nft_agent.node
+    nft_agent.armed()
+    assert one.module(**INLINE, **nft_agent.options, guard="run-1")["changed"]
+    one.exec("nft", NATIVE_JUMPS["with a condition"][0])
+    native = foreign_jumps(one)
+    result = nft_agent.guard("rolled_back", "run-1")
+    assert not result.get("failed"), result["msg"]
+    assert native and foreign_jumps(one) == native
+    assert re.findall(r"KUBE-[\w-]+", ruleset(one)) == ["KUBE-SERVICES"] * 2
+
+
 @pytest.mark.slow
 def test_only_the_agent_replaces_an_owned_chain_that_cannot_be_restored(nft_agent: Agent) -> None:
     one = nft_agent.node

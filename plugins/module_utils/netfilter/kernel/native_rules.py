@@ -4,8 +4,8 @@
 """Find native rules in the tables of the nft backend: those that ``nft`` or a VPN has written, and not ``iptables``.
 
 ``iptables-save`` refuses a table with some of them. Others it prints wrongly, without a warning: ``ip saddr @bad drop``
-becomes ``-j DROP``. So each native rule gets a placeholder, which tells a plan its position and the chain that it leads
-to. ``iptables-restore`` rejects a placeholder.
+becomes ``-j DROP``. So each native rule gets a placeholder, which tells a plan its position and the chains that it
+leads to. ``iptables-restore`` rejects a placeholder.
 """
 
 from __future__ import annotations
@@ -26,7 +26,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 CHAIN_PREFIXES = ("KUBE-", "cali-")
 BUILT_IN = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
 #: Finds the end of a placeholder. Conditions that are known can precede it.
-is_placeholder = re.compile(r"-m nft --handle \d+ -j \S+$").search
+is_placeholder = re.compile(r"-m nft (?:--chains \S+ )?--handle \d+ -j \S+$").search
 
 # Constants of linux/netfilter/nf_tables.h.
 _GET_CHAIN, _GET_RULE, _GET_SET = 0xA04, 0xA07, 0xA0A

@@ -13,7 +13,7 @@ import ipaddress
 import re
 import struct
 import sys
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
     BUILT_IN,
@@ -28,7 +28,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nat
     read_rules,
     value_of,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import attributes, text_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
+    attribute,
+    attributes,
+    table_objects,
+    text_of,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, chain_lines
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import quote
@@ -37,6 +42,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text
 _UNKNOWN_TARGET = "NFT"
 _RULE_USER_DATA = 7
 _JUMP = -3
+_GET_ELEMENTS, _ELEMENTS_SET, _ELEMENTS, _ELEMENT_DATA = 0xA0D, 2, 3, 2
+_LOOKUP_SET, _LOOKUP_DESTINATION = 1, 3
+_is_plain_name = re.compile(r"[\w-]+").fullmatch
 _VERDICTS = {0: "DROP", 1: "ACCEPT", -5: "RETURN"}
 _PROTOCOLS = {b"\6": "tcp", b"\21": "udp", b"\204": "sctp"}
 #: The options that precede all matches, in the order of iptables-save.
@@ -47,17 +55,27 @@ _STATES = {1: "INVALID", 8: "NEW", 4: "RELATED", 2: "ESTABLISHED", 256: "UNTRACK
 _TO_LOCAL_ADDRESS = struct.pack("=HHI", 0, 4, 0)
 
 
-def placeholder(chain: str, number: int, target: str, known: Sequence[str] = ()) -> str:
-    """Return the text for a native rule in a chain. ``target``: the chain that it leads to, if there is one."""
-    # A plan would take a rule that leads from a built-in chain to one of ours for a stale jump, and delete it.
-    if not re.fullmatch(r"[^\s\"']+", target) or (chain in BUILT_IN and target.startswith(CHAIN_PREFIXES)):
+def placeholder(chain: str, number: int, target: str, known: Sequence[str] = (), mapped: Iterable[str] = ()) -> str:
+    """Return the text for a native rule in a chain.
+
+    ``target``: the chain that it leads to, if there is one. ``mapped``: the chains in its verdict map.
+    """
+    others = set(mapped)
+    if not re.fullmatch(r"[^\s\"']+", target) or _looks_like_our_jump(chain, target):
+        others.add(target)
         target = _UNKNOWN_TARGET
-    return " ".join([*known, f"-m nft --handle {number} -j {target}"])
+    ours = ",".join(sorted(name for name in others if name.startswith(CHAIN_PREFIXES) and _is_plain_name(name)))
+    return " ".join([*known, "-m nft", *(["--chains", ours] if ours else ()), f"--handle {number} -j {target}"])
+
+
+def _looks_like_our_jump(chain: str, target: str) -> bool:
+    """Return whether a plan would take a rule with this target for a stale jump, and delete it."""
+    return chain in BUILT_IN and target.startswith(CHAIN_PREFIXES)
 
 
 def rules_by_handle(family: str, table: str, chain: str) -> dict[RuleHandle, str]:
     """Return the rules and placeholders of a chain. Raises ``NetfilterError``."""
-    return {RuleHandle(table, chain, number_of(rule, RULE_HANDLE)): _rule_text(family, chain, rule)
+    return {RuleHandle(table, chain, number_of(rule, RULE_HANDLE)): _rule_text(family, table, chain, rule)
             for rule in read_rules(family, table, chain)}
 
 
@@ -75,7 +93,7 @@ def corrected(family: str, table: str, chain: str, shown: Sequence[str], version
     # The numbers differ if another program has just changed the chain.
     is_same = len(rules) == len(shown)
     return [shown[index] if is_same and not is_native(family, expressions_of(rule), version)
-            else _rule_text(family, chain, rule) for index, rule in enumerate(rules)]
+            else _rule_text(family, table, chain, rule) for index, rule in enumerate(rules)]
 
 
 def table_text(name: str, table: Table) -> str:
@@ -84,7 +102,7 @@ def table_text(name: str, table: Table) -> str:
                     *(chain_lines(chain, rules) for chain, rules in table.chains.items()), "COMMIT\n"])
 
 
-def _rule_text(family: str, chain: str, rule: dict[int, bytes]) -> str:
+def _rule_text(family: str, table: str, chain: str, rule: dict[int, bytes]) -> str:
     expressions = expressions_of(rule)
     code, target = _verdict(expressions)
     head: dict[str, str] = {}
@@ -99,19 +117,34 @@ def _rule_text(family: str, chain: str, rule: dict[int, bytes]) -> str:
         else:
             matches.append(text)
     known = [*(head[field] for field in _HEAD if field in head), *matches]
-    if is_complete and code == _JUMP and (not known or not is_native(family, expressions)):
+    is_bare = not known and not _looks_like_our_jump(chain, target)
+    if is_complete and code == _JUMP and (is_bare or not is_native(family, expressions)):
         return " ".join([*known, "-j", target])
     if is_complete and code in _VERDICTS and not is_native(family, expressions):
         return " ".join([*known, "-j", _VERDICTS[code]])
-    return placeholder(chain, number_of(rule, RULE_HANDLE), target, known)
+    return placeholder(chain, number_of(rule, RULE_HANDLE), target, known, _mapped_chains(family, table, expressions))
 
 
 def _verdict(expressions: Expressions) -> tuple[int | None, str]:
     """Return the code of the verdict at the end of a rule, and the chain that it names."""
     if not expressions or expressions[-1][0] != "immediate":
         return None, ""
-    verdict = dict(attributes(dict(attributes(expressions[-1][1].get(2, b""))).get(2, b"")))
+    return _verdict_in(expressions[-1][1].get(2, b""))
+
+
+def _verdict_in(data: bytes) -> tuple[int | None, str]:
+    verdict = dict(attributes(dict(attributes(data)).get(2, b"")))
     return (int.from_bytes(verdict[1], "big", signed=True) if verdict else None), text_of(verdict.get(2, b""))
+
+
+def _mapped_chains(family: str, table: str, expressions: Expressions) -> Iterator[str]:
+    """Yield the chain of each element of a rule's verdict maps; an empty text for another verdict."""
+    for name, data in expressions:
+        # Register 0 takes the verdict.
+        if name == "lookup" and data.get(_LOOKUP_DESTINATION) == bytes(4):
+            for part in table_objects(family, table, _GET_ELEMENTS, attribute(_ELEMENTS_SET, data[_LOOKUP_SET])):
+                for _kind, element in attributes(part.get(_ELEMENTS, b"")):
+                    yield _verdict_in(dict(attributes(element)).get(_ELEMENT_DATA, b""))[1]
 
 
 def _conditions(family: str, expressions: Expressions) -> Iterator[tuple[str, str]]:

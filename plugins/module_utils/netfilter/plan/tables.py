@@ -28,7 +28,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.forei
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.jumps import Placement, place_jumps
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.shared_chain import arrange_shared_chain
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import same_chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import possible_targets, target_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import (
+    native_targets,
+    possible_targets,
+    target_of,
+)
 
 EMPTY_TABLE = Table({}, {})
 
@@ -140,12 +144,6 @@ def _plan_table(name: str, current: Table, desired: DesiredTable, family: str, w
             writes.append(ChainWrite(chain, before))
     others = [name for name in current.chains if name not in desired.chains]
     stale = {name: current.chains[name] for name in others if desired.owns(name)}
-    for chain_name, user in _used_by_foreign_chains(current, desired, stale, others).items():
-        rules = stale.pop(chain_name)
-        warnings.append(f"{family} {name}: chain {chain_name} is no longer needed. It is emptied and not deleted, "
-                        f"because a foreign rule in chain {user} leads to it")
-        if rules:
-            writes.append(ChainWrite(Chain(chain_name), rules))
     jumps = list(desired.jumps)
     edits = []
     for shared in desired.shared_chains:
@@ -162,7 +160,16 @@ def _plan_table(name: str, current: Table, desired: DesiredTable, family: str, w
             edits.append(ForeignChainEdit(shared.name, before, placement.rules, placement.deleted))
         if shared.rules:
             jumps += shared.jumps
-    for parent, placement in _place_jumps(current, desired, jumps, frozenset(stale), family).items():
+    used = _used_by_foreign_rules(current, desired, stale, others)
+    # Our jumps to a shared chain also go if the chain must stay.
+    unneeded = frozenset(stale).difference(used.keys() - {shared.name for shared in desired.shared_chains})
+    for chain_name, user in used.items():
+        rules = stale.pop(chain_name)
+        warnings.append(f"{family} {name}: chain {chain_name} is no longer needed. It is emptied and not deleted, "
+                        f"because a foreign rule in chain {user} leads to it")
+        if rules:
+            writes.append(ChainWrite(Chain(chain_name), rules))
+    for parent, placement in _place_jumps(current, desired, jumps, unneeded, family).items():
         before = current.chains.get(parent, [])
         if placement.rules != before:
             edits.append(ForeignChainEdit(parent, before, placement.rules, placement.deleted))
@@ -182,22 +189,23 @@ def _unreachable(current: Table, writes: Sequence[ChainWrite]) -> frozenset[str]
     return frozenset(empty - reached)
 
 
-def _used_by_foreign_chains(current: Table, desired: DesiredTable, stale: Mapping[str, object],
-                            others: Sequence[str]) -> dict[str, str]:
+def _used_by_foreign_rules(current: Table, desired: DesiredTable, stale: Mapping[str, object],
+                           others: Sequence[str]) -> dict[str, str]:
     """Return the stale chains that foreign rules lead to, each with the chain that contains such a rule.
 
     ``others``: the current chains that are not desired.
 
-    Chains in which we have jumps are skipped: rules in them that lead to a stale chain are ours and will be deleted.
+    In chains in which we have jumps, only native rules count: other rules in them that lead to a stale chain are ours
+    and will be deleted.
     """
     used: dict[str, str] = {}
     if not stale:
         return used
-    skipped = {*current.policies, *stale, *(jump.parent for jump in desired.jumps),
-               *(shared.name for shared in desired.shared_chains)}
+    with_jumps = {*current.policies, *(jump.parent for jump in desired.jumps),
+                  *(shared.name for shared in desired.shared_chains)}
     for chain in [*others, *[one.name for one in desired.chains.values() if one.exists_only]]:
-        if chain not in skipped:
-            for target in map(target_of, current.chains.get(chain, ())):
+        for rule in () if chain in stale else current.chains.get(chain, ()):
+            for target in native_targets(rule) if chain in with_jumps else (target_of(rule), *native_targets(rule)):
                 if target in stale:
                     used.setdefault(target, chain)
     return used

@@ -20,7 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
     TablePlan,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import same_rule
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import native_targets, target_of
 
 
 def undo(plan: FamilyPlan, current: Tables) -> FamilyPlan:
@@ -61,7 +61,7 @@ def _used_chains(removals: Mapping[str, object], after: Mapping[str, Sequence[st
     if not removals:
         return {}
     return {target: chain for chain, rules in after.items() if chain not in removals
-            for target in map(target_of, rules) if target in removals}
+            for rule in rules for target in (target_of(rule), *native_targets(rule)) if target in removals}
 
 
 def _undo_edit(edit: ForeignChainEdit, current: Sequence[str], family: str) -> ForeignChainEdit:

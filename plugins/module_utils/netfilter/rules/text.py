@@ -20,6 +20,7 @@ COMMENT_BYTES = 255
 _bare = re.compile(r"[A-Za-z0-9_-]+").fullmatch
 _special = re.compile(r"[\"'\\]")
 _targets = re.compile(r"-[jg] (\S+)")
+_native_targets = re.compile(r"-m nft --chains (\S+) --handle \d+ -j \S+$").search
 _word = re.compile(r'([^ \t\n"]*)"((?:[^"\\]|\\.)*)"|([^ \t\n"]+)', re.DOTALL)
 _escaped = re.compile(r"\\(.)", re.DOTALL)
 _comment = re.compile(r'-m comment --comment (?:"(?:[^"\\]|\\.)*"|[^" ]+) ', re.DOTALL)
@@ -88,6 +89,12 @@ def target_of(rule: str) -> str:
         if (start == 0 or rule[start - 1] == " ") and outside_quotes(rule[:start]):
             return rule[start + 3:].split(" ", 1)[0]
         end = start
+
+
+def native_targets(rule: str) -> list[str]:
+    """Return the chains of ours that a native rule leads to, besides the target of its placeholder."""
+    match = _native_targets(rule)
+    return match[1].split(",") if match else []
 
 
 def possible_targets(text: str) -> list[str]:
