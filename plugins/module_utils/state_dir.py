@@ -78,6 +78,8 @@ class StateDir:
     def create(self, *parts: str) -> None:
         """Create the directory or a folder in it. Only root can read it."""
         try:
+            # makedirs gives the mode only to the last directory of a path.
+            os.makedirs(self.path, mode=0o700, exist_ok=True)
             os.makedirs(self.file(*parts), mode=0o700, exist_ok=True)
         except OSError as error:
             raise StateError(f"state_dir: {self.file(*parts)} cannot be created: {error.strerror}") from None

@@ -50,6 +50,17 @@ def test_a_cluster_file_is_read_and_copied_to_the_cache(tmp_path: Path) -> None:
     assert [path.name for path in kept.parent.iterdir()] == [kept.name]
 
 
+@pytest.mark.parametrize("umask", [0o022, 0o002])
+def test_a_copy_creates_a_private_state_directory(tmp_path: Path, umask: int) -> None:
+    """A plan creates it in this way. Later runs would refuse a directory that the group can write to."""
+    before = os.umask(umask)
+    try:
+        read(sent(tmp_path, service()), [])
+    finally:
+        os.umask(before)
+    assert (tmp_path / "state").stat().st_mode & 0o777 == 0o700
+
+
 def test_state_rendered_keeps_no_copy(tmp_path: Path) -> None:
     assert read({**sent(tmp_path, service()), "state": "rendered"}, []) == [service()]
     assert not (tmp_path / "state").exists()
