@@ -41,11 +41,11 @@ unexport PYTHONUNBUFFERED
 
 help:
 	@echo "make demo       Show what the collection does, on a simulated node. 1 minute, needs root"
-	@echo "make test       Run before each change: fast checks, and tests on the real kernel. Needs root"
+	@echo "make test       Run before each commit: fast checks, and tests on the real kernel. Needs root"
 	@echo "make slow       Run the slow tests: whole plays, pages, more cases, the legacy backend. Needs root"
 	@echo "                Run a part of them: PART=2/3"
 	@echo "make lint       Run all static checks: style, types, documentation, build"
-	@echo "make test-all   Run everything that CI runs in turn. Many hours, needs root and micromamba"
+	@echo "make test-all   Run all that CI runs in rotation: not vm, fuzz and bench. Many hours, needs root and micromamba"
 	@echo
 	@echo "make molecule   Run all scenarios on podman containers. Needs root"
 	@echo "                Run some: SCENARIO=\"kube_nat fleet\" RELEASE=trixie BACKEND=legacy"
@@ -55,8 +55,8 @@ help:
 	@echo "make versions   Test the oldest and newest ansible-core, and the oldest Python. Needs root"
 	@echo "make lab        Test over SSH on a real API server and three nodes with kube-proxy. Needs root and micromamba"
 	@echo "                Run one file: TESTS=tests/lab/test_readme_audit.py"
-	@echo "make vm         Test IPVS mode, and apply without loaded modules, on Debian's kernel in QEMU. Needs the same"
-	@echo "make live       Test beside the real kube-proxy, API server and Felix. Needs the same"
+	@echo "make vm         Test IPVS mode and a freshly booted node, on Debian's kernel in QEMU. Needs root and micromamba"
+	@echo "make live       Compare with the running kube-proxy, API server and Felix. Needs root and micromamba"
 	@echo "                Run one file: TESTS=tests/live/test_take_over.py"
 	@echo "                Other versions of kube-proxy: PROXY=\"1.30.3 1.32.3\""
 	@echo "                Felix, and versions that conda-forge lacks: NODENET_BINARIES=DIRECTORY, see CONTRIBUTING.md"
