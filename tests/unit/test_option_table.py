@@ -54,7 +54,7 @@ def test_the_parameters_that_releases_have_stored_survive_the_conversion():
     modules = set()
     for path in _STORED:
         stored = Configuration.from_json(LAST_APPLIED.read(json.loads(path.read_text()), path.name), "", path.stem)
-        options = MODULES[stored.module].options.from_params(stored.params_for_rerun())
+        options = stored.options_for_rerun(MODULES[stored.module].options)
         assert Configuration.of(stored.module, options, ()).params == stored.params, path
         modules.add(stored.module)
     assert modules == set(MODULES)

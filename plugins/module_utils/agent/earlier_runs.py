@@ -37,8 +37,8 @@ def read_earlier_runs(state_dir: StateDir, module: str, guarded: bool = False) -
     if stored.params is None:
         return EarlierRuns({}, recorded)
     explicit = recorded if stored.explicit is None else frozenset(stored.explicit)
-    return EarlierRuns({name: value for name, value in stored.params.items() if name not in explicit},
-                       recorded | explicit)
+    inherited = {name: value for name, value in stored.params.items() if name not in explicit}
+    return EarlierRuns({**inherited, **(stored.kept or {})}, recorded | explicit)
 
 
 def record_run(module: str, found: Detection[ModuleOptions]) -> None:

@@ -48,6 +48,8 @@ class Configuration(NamedTuple):
     markers: Mapping[str, Any] | None = None
     #: The options whose values later runs do not inherit; see ``Detection.explicit``. None if they are unknown.
     explicit: list[str] | None = None
+    #: See ``ModuleDefinition.kept``. None until the run has a plan.
+    kept: Mapping[str, Any] | None = None
 
     @classmethod
     def of(cls, module: str, options: ModuleOptions, explicit: Iterable[str]) -> Configuration:
@@ -59,9 +61,10 @@ class Configuration(NamedTuple):
             stored.pop("allow_empty", None)
         return cls(module, stored, options.cluster_sha256 or None, explicit=sorted(explicit))
 
-    def params_for_rerun(self) -> Params:
-        """Return the parameters with which the node agent runs the module."""
-        return {**_SINGLE_RUN, "allow_empty": False, **(self.params or {}), "state": "present"}
+    def options_for_rerun(self, table: type[ModuleOptions]) -> ModuleOptions:
+        """Return the options with which the node agent runs the module. Raises ``KeyError`` and ``ValueError``."""
+        params = {**_SINGLE_RUN, "allow_empty": False, **(self.params or {}), "state": "present"}
+        return table.from_params(params).with_kept(self.kept or {})
 
     def backends(self) -> dict[str, str]:
         """Return the iptables backend that has the rules of each family; none in nftables mode."""
@@ -76,7 +79,8 @@ class Configuration(NamedTuple):
         if self.params is None:
             return {"module": self.module, "removed": True}
         return {"module": self.module, "params": self.params, "explicit": self.explicit,
-                "cluster_sha256": self.cluster_sha256, "markers": dict(self.markers or {})}
+                "cluster_sha256": self.cluster_sha256, "markers": dict(self.markers or {}),
+                "kept": dict(self.kept or {})}
 
     @classmethod
     def from_json(cls, found: Mapping[str, Any], path: str, module: str) -> Configuration:
@@ -91,7 +95,10 @@ class Configuration(NamedTuple):
         explicit = found.get("explicit")
         if explicit is not None and not (isinstance(explicit, list) and all(isinstance(one, str) for one in explicit)):
             raise StateError(f"{path} is damaged: explicit is {explicit!r}")
-        return cls(module, params, sha256, markers, explicit)
+        kept = found.get("kept")
+        if not isinstance(kept, dict):
+            raise StateError(f"{path} is damaged: kept is {kept!r}")
+        return cls(module, params, sha256, markers, explicit, kept)
 
 
 def cluster_copy(state_dir: StateDir, sha256: str) -> str:
@@ -149,7 +156,7 @@ def is_stored(state_dir: StateDir, configuration: Configuration, guarded: bool) 
     stored = ((read(state_dir, PENDING, module) if guarded else None) or read(state_dir, APPLIED, module)
               or Configuration(module, None))
     return ((stored.params, stored.cluster_sha256) == (configuration.params, configuration.cluster_sha256)
-            and stored.explicit in (None, configuration.explicit))
+            and stored.explicit in (None, configuration.explicit) and configuration.kept in (None, stored.kept))
 
 
 def store(state_dir: StateDir, configuration: Configuration, guarded: bool = False,

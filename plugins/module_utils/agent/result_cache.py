@@ -16,8 +16,9 @@ import hashlib
 import json
 import os
 import zipfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration, cluster_copy
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, Message
@@ -56,16 +57,19 @@ class ResultCache:
         params = {name: value for name, value in (configuration.params or {}).items() if name not in _IRRELEVANT}
         self._key = _digest([params, facts, _code_version()])
 
-    def read(self, context: RunContext) -> RunResult | None:
+    def read(self, context: RunContext, kept: Mapping[str, Any] | None) -> RunResult | None:
         """Return the result of a run with the same input and the same rules. A damaged file counts as none.
 
         ``context`` receives the warnings of that run. The key includes the code, so no other release has written it.
+        ``kept``: what that run must have kept (``Configuration.kept``); None if that does not matter.
         """
         try:
             found = self._state_dir.read_json(*self._file) or {}
         except StateError:
             return None
         if found.get("key") != self._key or not found.keys() & {"rules", "nftables"}:
+            return None
+        if kept not in (None, found.get("kept")):
             return None
         if "nftables" in found and found["nftables"] != nft_identity(current_generation()):
             return None
@@ -76,11 +80,11 @@ class ResultCache:
                              for warning in found.get("warnings", ())]
         return RunResult(PlanSummary(notes=found.get("notes", [])), timings=context.timer.timings)
 
-    def write(self, done: RunResult, warnings: Sequence[Message]) -> None:
+    def write(self, done: RunResult, warnings: Sequence[Message], kept: Mapping[str, Any] | None) -> None:
         """Cache that the next run has nothing to change, if the state that this one has left can be recognised."""
         if not done.summary or not done.plans or any(done.plans[1:]) or not self._state_dir.exists(CACHE):
             return
-        content = {"key": self._key, "notes": done.summary.notes,
+        content = {"key": self._key, "notes": done.summary.notes, "kept": kept,
                    "warnings": [warning if isinstance(warning, str) else warning.to_json() for warning in warnings]}
         for plan in done.plans:
             identity = plan.identity()

@@ -83,13 +83,16 @@ def _run(module: ModuleDefinition[ModuleOptions], found: Detection[ModuleOptions
         # A configuration that is not stored yet needs markers, and an interrupted run has left stale flows.
         stored = not options.remember or last_applied.is_stored(state_dir, configuration, options.guard is not None)
         if stored and not is_interrupted():
-            cached = cache.read(context)
+            cached = cache.read(context, last_configuration(state_dir, module.name, options.guard is not None).kept
+                                if options.remember else None)
     # The plan for a shared table decides how much of it is read.
     if found.table and not cached and module.absent_part is None:
         context.read_ahead(found.table)
     done = cached or run(context, partial(module.build, found.params, found.objects, context), before_write)
+    if done.plans and options.state == "present":
+        configuration = configuration._replace(kept=module.kept(found.params, done.plans[0]))
     if cache and not (options.check_mode and done.changed):
-        cache.write(done, context.warnings)
+        cache.write(done, context.warnings, configuration.kept)
     if not options.check_mode:
         record_run(module.name, found)
     elif module.review and found.params.review:

@@ -5,11 +5,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, TypedDict
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import MODES
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO, detected, option
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 
@@ -60,11 +62,23 @@ class ProxyParams(ModuleOptions):
     exclude_cidrs: Sequence[str] = ()
     #: The feature gate for node ports on localhost in nftables mode. None: it stays as the node's tables have it.
     localhost_gate: bool | None = None
+    #: The networks of cluster IPs that the last-applied tables had, of both families.
+    kept_service_cidrs: Sequence[str] = ()
 
     @classmethod
     def module_arguments(cls) -> dict[str, Any]:
         return {**super().module_arguments(), "mutually_exclusive": [cls.INPUTS, ("cluster", "endpoint_slices")],
                 "required_by": {"endpoint_slices": ["services"]}}
+
+    def with_kept(self, kept: Mapping[str, Any]) -> ProxyParams:
+        gate, cidrs = kept.get("localhost_gate"), kept.get("service_cidrs", [])
+        damaged = "the last-applied configuration of kube_nat_chains is damaged"
+        if not isinstance(gate, (bool, type(None))):
+            raise ValueError(f"{damaged}: kept.localhost_gate is {short_repr(gate)}")
+        if not isinstance(cidrs, list) or not all(
+                isinstance(cidr, str) and re.fullmatch("[0-9a-f.:/-]+", cidr) for cidr in cidrs):
+            raise ValueError(f"{damaged}: kept.service_cidrs is {short_repr(cidrs)}")
+        return replace(self, localhost_gate=gate, kept_service_cidrs=cidrs)
 
     @property
     def pod_cidrs(self) -> Sequence[str]:

@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import Messa
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.memo import Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -82,6 +83,10 @@ class WritableMode(ProxyMode, ABC, Generic[_Plan]):
     @abstractmethod
     def outlines(self, plan: _Plan, real: _Plan | None) -> Iterator[Outline]:
         """Yield the outline of each family. ``plan``: with placeholders for endpoints. ``real``: with the real ones."""
+
+    def kept_in(self, _plan: _Plan, _version: ProxyVersion) -> dict[str, Any]:
+        """Return the values for ``ProxyParams.with_kept`` that the desired rules of a plan show."""
+        return {}
 
     def advice_if_unsaved(self, _node: NodeState, _node_name: str) -> str:
         """Return what to save if saved files name the rules of this mode, but do not contain them."""

@@ -138,6 +138,10 @@ def review(found: Detection[ProxyParams], context: RunContext, plans: Sequence[D
     return {**review_of(provider_for(params, cluster, [], context), context, plans), "node": node}
 
 
+def _kept(params: ProxyParams, plan: DataplanePlan) -> dict[str, Any]:
+    return mode_named(params.mode).kept_in(plan, PROXY_VERSIONS[params.layout])
+
+
 def _observed_changes(params: ProxyParams, node: NodeState,
                       plans: Sequence[DataplanePlan]) -> dict[str, tuple[Any, Any]]:
     # An audit does not need this.
@@ -275,5 +279,5 @@ def _mask(text: str) -> int:
 
 KUBE_NAT_CHAINS = ModuleDefinition(
     "kube_nat_chains", ProxyParams, TABLES, build, partial(absent_state, shared_with_kubelet=True), detect,
-    needed_kinds, refuses_empty=True, has_services=True, facts=facts, review=review,
+    needed_kinds, refuses_empty=True, has_services=True, facts=facts, review=review, kept=_kept,
     observed_changes=_observed_changes)

@@ -25,7 +25,7 @@ Params_co = TypeVar("Params_co", bound=ModuleOptions, covariant=True)
 class EarlierRuns(NamedTuple):
     """What earlier runs of a module have left on the node. A run inherits options from it, and from the rules."""
 
-    #: The parameters of the last-applied configuration, without those that are not inherited.
+    #: The parameters and the kept values of the last-applied configuration, without those that are not inherited.
     params: Mapping[str, Any] = {}
     #: The options that are not inherited, neither from these parameters nor from the rules.
     explicit: frozenset[str] = frozenset()
@@ -80,6 +80,9 @@ class ModuleDefinition(Generic[Params_co]):
     facts: Callable[[Params_co, NodeState], object] | None = None
     #: Return the changes of a run's plans apart from endpoints. None if the module's rules have no endpoints.
     review: Callable[[Detection[Params_co], RunContext, Sequence[DataplanePlan]], dict[str, Any]] | None = None
+    #: Return, as JSON, what the desired state of a plan has beyond parameters and objects: values that a run takes from
+    #: the node's rules or from a running program. They are stored, because a flush or a reboot loses these sources.
+    kept: Callable[[Params_co, DataplanePlan], dict[str, Any]] = lambda _params, _plan: {}
     #: Return old and new value of the options that the node itself shows to change, given parameters and plans.
     observed_changes: Callable[[Params_co, NodeState, Sequence[DataplanePlan]],
                                dict[str, tuple[Any, Any]]] = lambda _params, _node, _plans: {}

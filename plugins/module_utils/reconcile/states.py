@@ -5,9 +5,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, ClassVar
+from typing import Any, ClassVar, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import AUTO
@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effect
 
 STATES = ("present", "absent", "rendered", "gathered")
 _COMPUTING = ("present", "rendered")
+_Options = TypeVar("_Options", bound="ModuleOptions")
 
 
 @dataclass(frozen=True)
@@ -78,6 +79,10 @@ class ModuleOptions(RunOptions):
             return {"argument_spec": cls.argument_spec()}
         return {"argument_spec": cls.argument_spec(), "mutually_exclusive": [cls.INPUTS],
                 "required_if": [("state", state, cls.INPUTS, True) for state in _COMPUTING]}
+
+    def with_kept(self: _Options, _kept: Mapping[str, Any]) -> _Options:
+        """Return a copy with the values of ``ModuleDefinition.kept``. Raises ``ValueError`` if they are damaged."""
+        return self
 
 
 def check_numbers(lock_timeout: int, diff_limit: int) -> None:

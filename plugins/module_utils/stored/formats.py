@@ -10,13 +10,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import
 
 # The state directory of a node.
 #: Version 3 adds Calico's dataplane ``nftables``, and the markers for its sets.
-LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied, dict])
+#: Version 4 adds ``kept``. It is empty for older files, until their module runs again.
+LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied, dict, lambda old: {**old, "kept": {}}])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [version_1.rollback_snapshot, lambda old: {**old, "calico": {}}])
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
-CACHED_RESULT = Format("cached result", [lambda _old: {}])
+CACHED_RESULT = Format("cached result", [lambda _old: {}, lambda _old: {}])
 FOLLOW_OPTIONS = Format("follow options", [version_1.follow_options])
 FOLLOWED_OBJECTS = Format("followed objects")
 #: Files in /run.

@@ -105,7 +105,7 @@ class ModuleUpdater:
         if not compare and self._input == new_input:
             return None
         module = MODULES[self._module]
-        options = module.options.from_params(configuration.params_for_rerun())
+        options = configuration.options_for_rerun(module.options)
         before = self._read_fingerprints() if self._known and (compare or self.is_untouched()) else []
         known, self._known, self._input = self._known, None, None
         context = RunContext(options, module.tables, None if compare else known,

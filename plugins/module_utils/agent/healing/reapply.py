@@ -38,7 +38,7 @@ def _reapply(state_dir: StateDir, configuration: Configuration, log: Log) -> boo
     module = configuration.module
     try:
         _check_cluster_file(state_dir, configuration)
-        params = MODULES[module].options.from_params(configuration.params_for_rerun())
+        params = configuration.options_for_rerun(MODULES[module].options)
         context = RunContext(params, MODULES[module].tables, applied_backends=configuration.backends())
         context.read_ahead()
         try:

@@ -63,8 +63,9 @@ def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     found = _detect(params, context, earlier, objects)
     if params.has_desired_state and not found.not_compared:
         knows_version = params.layout != AUTO or (found.detected or {})[LAYOUT]["source"] == NODE_OBJECT
-        gate = detect_gate(found.params, context.node, found.objects or (), knows_version)
-        found = replace(found, params=replace(found.params, localhost_gate=gate))
+        inherited = found.params.with_kept(earlier.params)
+        gate = detect_gate(inherited, context.node, found.objects or (), knows_version)
+        found = replace(found, params=replace(inherited, localhost_gate=gate))
     return replace(
         found, table=mode_named(found.params.mode).table,
         explicit=[name for name in (LAYOUT, *DEFAULTS) if name not in open_options(params)],

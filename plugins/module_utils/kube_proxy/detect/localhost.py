@@ -29,7 +29,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context im
 
 
 def detect_gate(params: ProxyParams, node: NodeState, objects: Sequence[Any], knows_version: bool) -> bool | None:
-    """Return the value for ``params.localhost_gate``. ``knows_version``: ``params.layout`` is more than a guess."""
+    """Return the value for ``params.localhost_gate``, which so far is that of the last-applied configuration.
+
+    ``knows_version``: ``params.layout`` is more than a guess.
+    """
     default, running = PROXY_VERSIONS[params.layout].nftables_localhost_gate, ask_proxy(node)
     if default is None:
         return False
@@ -39,6 +42,8 @@ def detect_gate(params: ProxyParams, node: NodeState, objects: Sequence[Any], kn
         return bool(PROXY_VERSIONS[name].nftables_localhost_gate)
     if TABLE in node.table_names():
         return None
+    if params.localhost_gate is not None:
+        return params.localhost_gate
     configured = configured_gate(objects)
     return default and knows_version if configured is None else configured
 

@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.fixed_objects import UNALLOCATED
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePortName
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.observers import effective_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import address_set
@@ -33,15 +34,17 @@ def service_cidrs(table: NftTable) -> list[str]:
     return []
 
 
-def desired_service_cidrs(cluster: Cluster, family: str, table: NftTable | None, beside_proxy: bool) -> list[str]:
+def desired_service_cidrs(cluster: Cluster, family: str, table: NftTable | None, beside_proxy: bool,
+                          kept: Sequence[str] = ()) -> list[str]:
     """Return the networks in which traffic to unused addresses must be dropped.
 
-    These are those of the ServiceCIDR objects; without such objects, those in the table. A running kube-proxy may lack
-    some or all of them for an hour: it writes them only in a full sync, and its first one does not wait for them.
+    These are those of the ServiceCIDR objects; without such objects, those in the table. If it has lost them, they are
+    those of the last-applied tables: ``kept``. A running kube-proxy may lack some or all of them for an hour: it writes
+    them only in a full sync, and its first one does not wait for them.
     """
     current = service_cidrs(table) if table else []
     if not cluster.service_cidrs:
-        return current
+        return current if current or beside_proxy else [cidr for cidr in kept if (":" in cidr) == (family == IPV6)]
     desired = sorted({network.text for network in cluster.service_cidrs if network.family == family})
     if not beside_proxy or table is None:
         return desired

@@ -60,12 +60,13 @@ def desired_table(cluster: Cluster, options: ProxyOptions, family: str, service_
 
 
 def desired_for_node(cluster: Cluster, options: ProxyOptions, family: str, current: NftTable | None,
-                     beside_proxy: bool, memo: Memo = NO_MEMO) -> tuple[NftTable, list[Message]]:
+                     beside_proxy: bool, memo: Memo = NO_MEMO,
+                     kept_cidrs: Sequence[str] = ()) -> tuple[NftTable, list[Message]]:
     """Return the result of :func:`desired_table` for a node that has the table ``current``.
 
-    ``beside_proxy``: a running kube-proxy has written that table.
+    ``beside_proxy``: a running kube-proxy has written that table. ``kept_cidrs``: see ``desired_service_cidrs``.
     """
-    cidrs = desired_service_cidrs(cluster, family, current, beside_proxy)
+    cidrs = desired_service_cidrs(cluster, family, current, beside_proxy, kept_cidrs)
     table, warnings = desired_table(cluster, options, family, cidrs, memo)
     return table if current is None else _with_stale_chains(table, current, options, family), warnings
 

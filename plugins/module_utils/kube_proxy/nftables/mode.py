@@ -25,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES, PRIMARY
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
@@ -79,6 +80,16 @@ class NftablesMode(WritableMode["NftablesPlan"]):
         return options_from_tables({family: table for family, change in plan.tables.items()
                                     if (table := change.after if is_desired else change.before)})
 
+    def kept_in(self, plan: NftablesPlan, version: ProxyVersion) -> dict[str, Any]:
+        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import service_cidrs
+        tables = [change.after for change in plan.tables.values() if change.after]
+        kept: dict[str, Any] = {}
+        if version.nftables_localhost_gate is not None:
+            kept["localhost_gate"] = any(names.LOCALHOST_REJECTS in table.sets for table in tables)
+        if cidrs := sorted(cidr for table in tables for cidr in service_cidrs(table)):
+            kept["service_cidrs"] = cidrs
+        return kept
+
     def modes_before(self, plan: NftablesPlan) -> Iterator[str]:
         if any(table.before for table in plan.tables.values()):
             yield self.name
@@ -107,7 +118,8 @@ def _desired_table(source: ModeInput, beside_proxy: bool, family: str, current: 
         from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import has_endpoint
         options = replace(options, is_programmed=partial(has_endpoint, current))
     from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_for_node
-    table, warnings = desired_for_node(source.cluster, options, family, current, beside_proxy, source.memo)
+    table, warnings = desired_for_node(source.cluster, options, family, current, beside_proxy, source.memo,
+                                       source.params.kept_service_cidrs)
     source.warnings.extend(warnings)
     if options.listens_on_localhost(family) and not beside_proxy:
         source.warnings.append("nodeport_addresses: in nftables mode, node ports answer on loopback addresses only "
