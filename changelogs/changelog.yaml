@@ -178,6 +178,16 @@ releases:
         - First build, persistence - if another early build installed its agent on
           a node whose files have the key ``witnesses``, run the role ``persistence``
           now. That agent restores nothing after a reboot.
+        - calico_masq, floating_ip, service_loop_block, calico_host_ips - a node without
+          Felix now follows ``nftablesMode`` of the FelixConfiguration if it is ``Enabled``
+          or ``Disabled``. Set ``dataplane=iptables`` to keep such a node on iptables.
+        - commit_guard - if a guard that 0.1.0 has armed is still running on a node,
+          confirm that run or roll it back before you change the node.
+        - floating_ip, service_loop_block, calico_masq - the modules now fail if they
+          would remove rules because the input lacks a kind of object, such as Pods.
+          Add the kind to your export, or set ``allow_empty``.
+        - plan - a new run first removes the last ``plan.json``. Copy a plan that
+          you still need.
         - playbooks - if you split a job with ``--limit``, and a slice may have no
           host of ``nodenet_hosts``, set ``nodenet_slice=true``. Slices of AWX need
           no change.
@@ -185,6 +195,9 @@ releases:
           is unknown because a node is unreachable. Name a run in ``nodenet_rollback_run``,
           or set it to ``last_per_node`` to undo the last change of each node, as
           before.
+        - verify, explain - the old rights in the cluster still work. To get the new
+          checks of pods and network policies, apply the ClusterRole in ``docs/security.md``
+          again.
       bugfixes:
         - A comment with a slash in a foreign or edited rule is no longer taken for
           the name of a Service, and options that a comment mentions no longer select
@@ -201,14 +214,14 @@ releases:
           before single ones.
         - A rule that ``nft`` has added to a table of iptables, such as ``ip filter``,
           no longer stops the modules, rollbacks, follow, the healer and the restore
-          after a reboot. They read the table chain by chain, keep the rule, and warn.
+          after a reboot. They read the table chain by chain, and keep the rule.
         - A trace follows routes with next hop objects if ``net.ipv4.nexthop_compat_mode``
           is 0.
         - A trace follows the marks of iptables in a saved ``nft list ruleset``, and
           asks for ``iptables-save``.
-        - A trace is open if it meets a route with ``encap``, ``tos`` or ``from``,
-          a VRF, a tc filter, an XDP program, a link of an unknown kind, or a chain
-          on a link below a VLAN, macvlan or bond. Before, these were ignored.
+        - A trace gives no definite answer if it meets a route with ``encap``, ``tos``
+          or ``from``, a VRF, a tc filter, an XDP program, a link of an unknown kind,
+          or a chain on a link below a VLAN, macvlan or bond. Before, these were ignored.
         - A trace no longer delivers packets over a link that is down or has no carrier.
           The new finding is ``link-down``.
         - A trace translates node ports on all addresses of a local network (``ip
@@ -247,7 +260,7 @@ releases:
         - On a node with Felix's policy chains, the effects of a plan took minutes,
           and the time grew with each pair of pods. They now take seconds.
         - Shares of connections from the node itself no longer add up to more than
-          100 % beside a rule in OUTPUT that names an interface.
+          100 % if a rule in OUTPUT names an interface.
         - The Molecule scenarios run in the installed collection, where they matched
           no host and succeeded. A scenario now fails if it lacks a step, a playbook,
           a host or a check. They no longer need the collection ``containers.podman``.
@@ -259,7 +272,8 @@ releases:
         - The page of a plan no longer shows the first word of the note about ``diff_limit``
           as the name of a chain.
         - The playbook ``explain`` names a rule that leaves the nat table with ``-g``
-          before kube-proxy's rules, and knows that kube-router can translate services.
+          before kube-proxy's rules, and takes into account that kube-router can translate
+          services.
         - The playbook ``explain`` no longer answers yes if existing UDP flows lead
           to a pod that is gone, or if a node has the address of an endpoint on another
           node.
@@ -292,8 +306,8 @@ releases:
         - explain - the result ``answer`` is no longer ``yes`` if the real connection
           has failed, and a connection that a sidecar of the source pod accepts no
           longer counts as a success.
-        - explain, packet_trace - do not advise to accept traffic if it is open whether
-          a rule drops it.
+        - explain, packet_trace - do not advise to accept traffic if it is uncertain
+          whether a rule drops it.
         - floating_ip - input without Pods no longer removes all floating IPs. The
           module refuses, unless the new option ``allow_empty`` is set. A node without
           floating IPs is not refused.
@@ -318,7 +332,7 @@ releases:
         - kube_nat_chains - no warning about ``nodeport_addresses`` if nftables mode
           has the node's address by default.
         - kube_nat_chains - no warning about ``nodeport_addresses`` if the ConfigMap
-          has ``primary`` beside other values.
+          has ``primary`` together with other values.
         - plan - control characters and Markdown in comments and in the names of chains,
           objects and hosts stay text in ``plan.md``. Control characters are also
           escaped in the error messages of modules.
@@ -346,10 +360,10 @@ releases:
         - verify - if both iptables backends have chains of Calico, Felix's process
           or the chains of the present pods tell which are in use. The advice could
           be to delete those.
-        - verify - these certain outages were notes or warnings, and now make a node
-          ``broken``. The DNS of the cluster has no usable endpoint (``dns-down``)
+        - 'verify - three kinds of outage were notes or warnings, and now make a node
+          ``broken``: the DNS of the cluster has no usable endpoint (``dns-down``)
           or is blocked, a firewall blocks an endpoint on a node (``blocked``), or
-          the node has the address of a pod of another node (``address-conflict``).
+          the node has the address of a pod of another node (``address-conflict``).'
         - verify and explain - UDP flows to node ports, external IPs and load balancer
           IPs that were never translated were not reported.
         - verify and explain - drops in Calico's chains that no policy asks for are
@@ -373,22 +387,23 @@ releases:
           including ``plan.json``.
       major_changes:
         - calico_masq, floating_ip, service_loop_block, calico_host_ips - the modules
-          work on Calico's nftables dataplane, from Calico 3.29 on. The option ``dataplane``
-          has the new value ``nftables``, and is detected from the node. A switch
-          writes the new rules before it removes the old ones, and ``state=absent``
-          removes them from both dataplanes.
+          work on Calico's nftables dataplane, in Calico 3.29 to 3.33. The rules are
+          compared with recordings of Felix 3.32.1, and derived from source code for
+          the other versions. The option ``dataplane`` has the new value ``nftables``,
+          and is detected from the node. A switch writes the new rules before it removes
+          the old ones, and ``state=absent`` removes them from both dataplanes.
       minor_changes:
         - 'A kube-proxy or Felix that is newer than any recorded version gets the
           note ``not-recorded`` instead of a warning. Chains, sets and rules that
           it may have added are not reported as differences. The note ``unknown-additions``
-          names them. Beside such additions of an unsupported version, a module writes
-          only with ``takeover: true``.'
+          names them. On a node with such additions of an unsupported version, a module
+          writes only with ``takeover: true``.'
         - A variable of a role whose value is an undefined variable is no longer ignored
           silently. A warning names it.
         - Audits and explain read Pods, Namespaces and network policies, and the archive
           of collect has them without commands and variables. Without the right to
-          list a kind, a note says that it was not checked. docs/security.md has the
-          new role.
+          list a kind, a note says that it was not checked. ``docs/security.md`` has
+          the ClusterRole with these rights.
         - Audits, ``explain``, ``collect``, ``packet_trace`` and the readiness report
           find ``iptables-save``, ``nft`` and ``ipset`` in k3s, MicroK8s and the containers
           of kube-proxy and Felix, if the node's own are missing or too old. They
@@ -409,9 +424,7 @@ releases:
         - In a plan with ``nodenet_current_endpoints``, the field ``chains`` of a
           group names the service ports that change, as the diff does.
         - Last-applied configurations and rollback snapshots now have format 3, and
-          cluster snapshots format 5. Older files and plans still work. If a guard
-          that an older version has armed is still running, confirm that run or roll
-          it back before you change the node.
+          cluster snapshots format 5. Older files and plans still work.
         - On a cluster that changes, the nodes compare their rules themselves, as
           on a quiet cluster. The controller only checks the services that have changed
           during the request.
@@ -422,8 +435,6 @@ releases:
           has the changes that were found, ``complete: false`` and the reason in ``unfinished``.
           The diff, the table, Markdown and the page say so, an audit has the finding
           ``traffic-unknown``, and ``refuse`` refuses the plan.'
-        - The modules and the node agent no longer warn about native rules of nftables
-          in the chains of other programs.
         - The new playbook ``molecule_init`` copies a Molecule scenario into your
           repository. It applies your variables to containers with the names and addresses
           of your nodes, and tests your Services, masquerading, floating IPs and blocked
@@ -457,14 +468,11 @@ releases:
           roll back or confirm. The messages of the modules have a command, too.
         - calico_masq - in nftables, nested pools, overlapping hosts and an interface
           filter such as ``eth+`` are written in an equivalent form.
-        - calico_masq, floating_ip, service_loop_block, calico_host_ips - a node without
-          Felix follows ``nftablesMode`` of the FelixConfiguration if it is ``Enabled``
-          or ``Disabled``. Set ``dataplane=iptables`` to keep it on iptables.
         - calico_masq, floating_ip, service_loop_block, calico_host_ips - the option
           ``kube_proxy_mode`` tells the detection which mode kube-proxy gets in the
           same play.
-        - cluster_snapshot - snapshots have format 3, which records the kinds that
-          were read and have no objects. Older snapshots and plans stay valid.
+        - cluster_snapshot - snapshots record the kinds that were read and have no
+          objects. Older snapshots and plans stay valid.
         - cluster_snapshot - the option ``workloads`` keeps Pods, Namespaces and policies
           for ``node_audit``.
         - cluster_snapshot - with the API as the source, Pods are read if floating
@@ -476,8 +484,8 @@ releases:
         - explain - ``nodenet_connect`` tries each endpoint and names those that fail,
           and tries full-sized packets in both directions. It sends nothing to link-local
           and metadata addresses.
-        - explain - a path whose result is open on one node is followed to the next,
-          so a certain failure there gives No.
+        - explain - a path whose result is uncertain on one node is followed to the
+          next node. If it definitely fails there, the answer is No.
         - explain - each Yes names what was not checked, such as the network between
           the nodes, the listener, or that a load balancer address is announced. ``explain_step``
           returns this as ``not_checked``.
@@ -494,8 +502,8 @@ releases:
           IP.
         - molecule - the scenarios of the Calico modules run on Calico's nftables
           dataplane with ``NODENET_DATAPLANE=nftables``.
-        - nftables_readiness - knows that TCP node ports stay on ``127.0.0.1`` if
-          the feature gate ``KubeProxyNFTablesLocalhostNodePorts`` is on and ``nodePortAddresses``
+        - nftables_readiness - takes into account that TCP node ports stay on ``127.0.0.1``
+          if the feature gate ``KubeProxyNFTablesLocalhostNodePorts`` is on and ``nodePortAddresses``
           has ``localhost``.
         - nftables_readiness - the findings ``calico_nested_pools`` and ``calico_interface_filter``
           name input on which Felix 3.32.1 crashes in its nftables dataplane.
@@ -551,8 +559,8 @@ releases:
         - 'verify, explain - check the network between the pods of different nodes:
           routes in both families, tunnel devices, neighbours, FDB entries, VNI, port
           and MAC address, the address that the CNI has chosen for a node, links that
-          are down, hairpin mode and MTUs. The certain outage of a single other node
-          makes a node ``broken``.'
+          are down, hairpin mode and MTUs. A node is ``broken`` if it definitely cannot
+          reach the pods of even one other node.'
         - verify, explain, collect and nftables_readiness - with ``nodenet_access=pod``,
           the nodes are read through privileged pods that the playbook creates and
           deletes. The nodes need no SSH, Python or iptables. ``nodenet_pod_image``,
@@ -563,8 +571,9 @@ releases:
         - verify, merge_reports, plan, nftables_readiness - write a JUnit file with
           one test case for each node. An audit also writes ``verify.md``. See ``docs/ci.md``.
       release_summary: Playbooks, inventories and stored files of 0.1.0 keep working,
-        and nodes need no preparation. If you use an early build of 0.1.0, read the
-        porting guide.
+        and nodes need no preparation. Read the porting guide before you upgrade.
+        Its entries for "Early builds" and the "First build" do not concern the last
+        build of 0.1.0.
     fragments:
       - 0.2.0.yml
       - audit-speed.yml

@@ -124,7 +124,7 @@ options:
 attributes:
   check_mode:
     support: full
-    details: No rules are written. The result is the same as without check mode.
+    details: No rules are written. A cluster file and cached results are stored in O(state_dir) also in check mode.
   diff_mode:
     support: full
     details: One entry for each family and table that changes, and one for the sets of each family. Only differing
@@ -133,8 +133,9 @@ attributes:
     platforms: linux
 requirements:
   - Python 3.9 or later on the node, without additional packages
-  - C(iptables) 1.8.7 or later on the node, with the nft or the legacy backend. Check mode without O(takeover) and
-    O(remember) can use that of k3s, kube-proxy or Felix instead
+  - C(iptables) 1.8.7 or later on the node, with the nft or the legacy backend, and C(ipset) for the sets of Calico. For
+    rules in nftables, C(nft) instead. Check mode without O(takeover) and O(remember) can use the commands of k3s,
+    kube-proxy or Felix
   - root, or the capabilities C(NET_ADMIN) and C(NET_RAW)
 """
 

@@ -43,8 +43,7 @@ options:
         describes the formats.
       - Relative paths start at the directory of the source file. The same applies to O(kubeconfig).
       - Cannot be used together with O(kubeconfig) and O(context).
-      - The snapshots of M(metal.nodenet.cluster_snapshot) do not contain the version of the kubelet and the conditions
-        of a node. Their hosts are not in the groups for them.
+      - A snapshot of M(metal.nodenet.cluster_snapshot) is such a file, too.
     type: list
     elements: str
   kubeconfig:

@@ -14,8 +14,8 @@ author:
 description:
   - Reads Kubernetes objects from a file, from the API server or from a list, and writes them to a file for the option
     O(metal.nodenet.kube_nat_chains#module:cluster) of the other modules. The file contains only the fields that the
-    modules read. It also records the kinds that were read but have no objects, so that the modules can tell them from
-    kinds that were not read.
+    modules read. It also records the kinds that were read but have no objects, so that the modules do not confuse them
+    with kinds that were not read.
   - The module fails before any node is changed if the input is incomplete or empty, if many services have disappeared
     since the last snapshot, or if networks of the cluster overlap.
   - It runs on the controller and does not connect to hosts. Use C(run_once), or a play for C(localhost), so that all
@@ -91,9 +91,9 @@ options:
         description:
           - Kinds of objects to read. It is not an error if the server does not know the kinds of Calico or
             V(ServiceCIDR).
-          - If the user has no permission to read V(FelixConfiguration), V(ClusterInformation), V(ConfigMap) or
-            V(ServiceCIDR), the module continues with a warning. The same applies to V(IPPool) and
-            V(BGPConfiguration), unless the cluster has other objects of Calico.
+          - If the user has no permission to read V(ClusterInformation), V(ConfigMap) or V(ServiceCIDR), the module
+            continues with a warning. The same applies to V(IPPool), V(BGPConfiguration) and V(FelixConfiguration),
+            unless the cluster has other objects of Calico.
           - If this option is not set, V(Pod) is read too if a FelixConfiguration enables floating IPs, or with
             O(floating_ips). That needs the verb C(list) for the resource C(pods). Without it, the module warns. Only
             pods with floating IPs are saved.
@@ -159,8 +159,8 @@ options:
     description:
       - Also keep the Pods, Namespaces, network policies and Calico's HostEndpoints for M(metal.nodenet.node_audit),
         until Ansible ends. They are not part of the snapshot. Commands, variables and messages of Pods are not kept.
-      - A kind that cannot be read is not checked, and is no error. If you set O(api.kinds), they are read only
-        if it contains V(Pod).
+      - A kind that cannot be read is not checked, and the task does not fail. If you set O(api.kinds), they are read
+        only if it contains V(Pod).
     type: bool
     default: false
   audit:

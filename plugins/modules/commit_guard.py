@@ -85,7 +85,7 @@ attributes:
     platforms: linux
 requirements:
   - Python 3.9 or later on the node, without additional packages
-  - C(iptables) 1.8.7 or later on the node, with the nft or the legacy backend
+  - C(iptables) 1.8.7 or later on the node, with the nft or the legacy backend. For rules in nftables, C(nft) instead
   - root
 seealso:
   - module: metal.nodenet.node_agent

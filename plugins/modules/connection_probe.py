@@ -21,7 +21,7 @@ extends_documentation_fragment:
   - ansible.builtin.action_common_attributes
 options:
   destination:
-    description: The address to connect to. Required, as is O(port).
+    description: The address to connect to. This option and O(port) are required.
     type: str
   port:
     description: The port to connect to.

@@ -18,8 +18,8 @@ description:
   - If kube-proxy runs on the node and has processed the same objects, check mode reports no change. Use this to audit a
     node.
   - The module manages the chains of kube-proxy (C(KUBE-SERVICES), C(KUBE-SVC-*) and so on) and the jumps to them. It
-    never changes rules of other programs. The jumps are the first rules of the built-in chains, in kube-proxy's order.
-    Only jumps to C(cali-) chains may precede them.
+    never changes rules of other programs. Like kube-proxy, it inserts a missing jump at the top of the built-in chain,
+    and does not move an existing one. Except in C(POSTROUTING), jumps to C(cali-) chains stay above it.
   - Updates are atomic. Each packet sees either the old or the new rules of its service. The module reads both families
     and computes all changes before it writes, with one C(iptables-restore) call for each family. With the nft backend,
     a change of more than 500 chains is written in several calls, each of which updates complete service ports.
@@ -30,8 +30,8 @@ description:
   - The module detects the kube-proxy options that the task does not set, from O(layout) to O(localhost_nodeports). It
     asks the kube-proxy that runs on the node. If none answers, it uses the last-applied configuration
     (O(remember)), the rules on the node, the ConfigMap C(kube-system/kube-proxy) and the Node object in O(cluster), in
-    this order. If no source tells an option, it has kube-proxy's default value. RV(detected) has the values and their
-    sources.
+    this order. If no source provides an option, it has kube-proxy's default value. RV(detected) has the values and
+    their sources.
   - In nftables mode (O(mode)), the module creates the tables C(ip kube-proxy) and C(ip6 kube-proxy) instead. It changes
     only the elements, rules and chains that differ. For each family, all changes become effective at once.
   - If kube-proxy runs in IPVS mode, or not in the given O(mode), check mode reports no change, and RV(not_compared)
@@ -103,7 +103,7 @@ options:
       - The mode of kube-proxy whose rules the module creates. V(nftables) needs O(layout=1.33) or newer, and C(nft).
       - With V(auto), it is the mode of the kube-proxy that runs on the node. If none answers, the module uses the
         last-applied configuration, the ConfigMap C(kube-system/kube-proxy) in O(cluster), and the rules on the node, in
-        this order. If no source tells it, the mode is V(iptables).
+        this order. If no source provides it, the mode is V(iptables).
       - With O(state=gathered), V(auto) is the mode of the rules on the node. With O(state=absent), it stands for both
         modes.
     type: str
@@ -115,7 +115,7 @@ options:
         as V(v1.30.2+k3s1). C(docs/compatibility.md) lists the supported versions.
       - A minor version stands for its newest patch release. V(1.33.0-5) stands for 1.33.0 to 1.33.5, which have other
         base chains in nftables mode.
-      - With V(auto), the module detects it. If nothing on the node or in the cluster tells the version, it is the
+      - With V(auto), the module detects it. If neither the node nor the cluster shows the version, it is the
         newest one.
     type: str
     default: auto
@@ -123,7 +123,7 @@ options:
     description:
       - How to recognise traffic from pods, like C(detectLocalMode) of kube-proxy. Traffic to cluster IPs from other
         sources is masqueraded.
-      - Detected by default. If no source tells it, traffic to cluster IPs is masqueraded only with
+      - Detected by default. If no source provides it, traffic to cluster IPs is masqueraded only with
         O(masquerade_all=true).
     type: dict
     suboptions:
@@ -173,8 +173,8 @@ options:
     description:
       - CIDRs of the node's addresses that accept connections to node ports. With an empty list, all addresses do.
       - Detected by default, otherwise an empty list.
-      - V(primary) selects the addresses of the Node object. It needs O(layout=1.31) or newer, and beside CIDRs
-        O(layout=1.37) or newer.
+      - V(primary) selects the addresses of the Node object. It needs O(layout=1.31) or newer. Together with CIDRs,
+        it needs O(layout=1.37) or newer.
     type: list
     elements: str
   localhost_nodeports:

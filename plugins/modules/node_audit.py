@@ -13,7 +13,9 @@ version_added: 0.1.0
 author:
   - the metal.nodenet authors (@metal-nodenet)
 description:
-  - Reads a node once, compares it with the rules that kube-proxy and Calico's Felix would write, and returns findings.
+  - Compares a node with the rules that kube-proxy and Calico's Felix would write, and returns findings. It also checks
+    whether other rules, routes or sysctls break services.
+  - On a cluster that changes, it reads a node again before it reports a difference.
   - It changes nothing and leaves no file on the node. The task does not fail if the node differs; see RV(verdict).
   - The playbook C(metal.nodenet.verify) runs it on all nodes.
 extends_documentation_fragment:

@@ -17,8 +17,8 @@ description:
     not, and where they arrive. It sends no packet and changes nothing.
   - It evaluates both backends of iptables, ipsets, all tables of nftables, routes, routing rules, and the sysctls for
     forwarding, reverse path filtering and bridges.
-  - Packets that the options leave open, for example because O(source) is not set, are treated as a set. The trace has a
-    branch for each part of them that the rules treat differently.
+  - If an option such as O(source) is not set, the trace covers all its possible values. It has a branch for each group
+    of packets that the rules treat differently.
   - Rules that pick an endpoint at random also lead to branches, with their shares.
   - If a condition cannot be evaluated, such as the owner of a process, the trace has a branch for both answers, and
     names the condition. It never guesses.
@@ -27,7 +27,7 @@ description:
 options:
   destination:
     description:
-      - Address or network that the packet is sent to, such as a cluster IP. It also decides about the address family.
+      - Address or network that the packet is sent to, such as a cluster IP. It also selects the address family.
     type: str
     required: true
   destination_port:

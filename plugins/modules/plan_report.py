@@ -106,7 +106,7 @@ options:
   audit:
     description:
       - Print a verdict for each group of hosts instead of a plan, and the services that differ. The verdicts are C(ok),
-        C(differs), C(not compared) and C(failed).
+        C(broken), C(differs), C(not compared) and C(failed).
     type: bool
     default: false
   readiness:

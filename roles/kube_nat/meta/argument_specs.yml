@@ -62,8 +62,8 @@ argument_specs:
         description:
           - How to recognise traffic from pods, like C(detectLocalMode) of kube-proxy.
             Traffic to cluster IPs from other sources is masqueraded.
-          - Detected by default. If no source tells it, traffic to cluster IPs is
-            masqueraded only with O(kube_nat_masquerade_all=true).
+          - Detected by default. If no source provides it, traffic to cluster IPs
+            is masqueraded only with O(kube_nat_masquerade_all=true).
         type: dict
         options:
           cidrs:
@@ -122,8 +122,8 @@ argument_specs:
             lists the supported versions.
           - A minor version stands for its newest patch release. V(1.33.0-5) stands
             for 1.33.0 to 1.33.5, which have other base chains in nftables mode.
-          - With V(auto), the module detects it. If nothing on the node or in the
-            cluster tells the version, it is the newest one.
+          - With V(auto), the module detects it. If neither the node nor the cluster
+            shows the version, it is the newest one.
         type: str
         default: auto
       kube_nat_localhost_nodeports:
@@ -172,7 +172,7 @@ argument_specs:
             With an empty list, all addresses do.
           - Detected by default, otherwise an empty list.
           - V(primary) selects the addresses of the Node object. It needs O(kube_nat_layout=1.31)
-            or newer, and beside CIDRs O(kube_nat_layout=1.37) or newer.
+            or newer. Together with CIDRs, it needs O(kube_nat_layout=1.37) or newer.
         type: list
         elements: str
       kube_nat_provide_mark_drop:
@@ -390,8 +390,8 @@ argument_specs:
           - With V(auto), it is the mode of the kube-proxy that runs on the node.
             If none answers, the module uses the last-applied configuration, the
             ConfigMap C(kube-system/kube-proxy) in O(kube_nat_cluster), and the
-            rules on the node, in this order. If no source tells it, the mode is
-            V(iptables).
+            rules on the node, in this order. If no source provides it, the mode
+            is V(iptables).
           - With O(kube_nat_state=gathered), V(auto) is the mode of the rules on
             the node. With O(kube_nat_state=absent), it stands for both modes.
         type: str
