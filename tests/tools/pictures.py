@@ -90,7 +90,9 @@ def _outage(folder: Path, cleanup: ExitStack) -> None:
                 if line.startswith("-A KUBE-SERVICES") and "default/web1" in line)
     nodes["node3"].iptables("-t", "nat", "-F", jump.split()[-1])
     _print_result(fleet.playbook("verify").failed("1 broken"))
-    _print_result(fleet.playbook("explain", source="shop/cart", service="default/ingress").failed("Not always"))
+    _print_result(fleet.playbook("explain", source="shop/cart", destination="default/web3").ok())
+    # The screenshot shows the last answer.
+    _print_result(fleet.playbook("explain", source="shop/cart", destination="default/ingress").failed("Not always"))
 
 
 def _print_result(run: PlaybookRun) -> None:

@@ -43,7 +43,8 @@ RULES_CHANGED = Code("changed", DRIFT, "the rules of these services or chains ar
 RULES_LEFT_OVER = Code("left-over", DRIFT, "these services or chains have rules that should not exist", REWRITE)
 NOTHING_COMPARED = Code(
     "not-compared", UNKNOWN,
-    "kube-proxy before 1.29 runs in IPVS mode, or saved files are incomplete",
+    "the cluster's objects or the saved files are incomplete, or the node has a set-up that is not supported, such as "
+    "IPVS mode before kube-proxy 1.29, or Felix with eBPF and nftables",
     "Do what the message says, or leave the node out with nodenet_hosts")
 NO_TRAFFIC_EFFECT = Code("no-traffic-effect", INFO,
                          "the differences change no connection, such as a rule that only counts",
@@ -51,7 +52,8 @@ NO_TRAFFIC_EFFECT = Code("no-traffic-effect", INFO,
 TRAFFIC_UNKNOWN = Code("traffic-unknown", INFO,
                        "the rules differ, and [not all connections were compared](runbook.md#plan-and-review)",
                        "Repair the rules as if connections failed, or check single ones with explain")
-NOT_JUDGED = Code("not-judged", INFO, "these services changed between two lists of the cluster",
+NOT_JUDGED = Code("not-judged", INFO,
+                  "the audit has no right to watch, and these services changed between two lists of the cluster",
                   "Allow the verb watch for the resources that the audit lists")
 #: Code and text of each kind of differences.
 _KINDS = {MISSING: (RULES_MISSING, "missing"), CHANGED: (RULES_CHANGED, "changed"),

@@ -29,7 +29,8 @@ NO_ROUTE = Code("no-route", BROKEN, "there is no route, or a route or routing ru
                 "Correct the route or the routing rule. For the address of a pod, check the CNI on this node")
 RP_FILTER = Code("rp-filter", BROKEN, "packets arrive on another interface than the route to their source uses",
                  "Correct the route to the source, or set rp_filter to 2 (loose) on this interface")
-MARTIAN = Code("martian", BROKEN, "packets on an interface have a loopback address, or the node's own as their source",
+MARTIAN = Code("martian", BROKEN, "the kernel drops packets that have a loopback address (sysctl `route_localnet`), or "
+               "that arrive with an address of the node as their source (sysctl `accept_local`)",
                "Use another address, or set the sysctl to 1")
 LINK_DOWN = Code("link-down", BROKEN, "a link that the packets need is switched off or has no carrier",
                  "Bring the link up, or remove the routes that use it")

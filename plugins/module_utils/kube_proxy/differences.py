@@ -39,10 +39,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.d
 #: Older kubelets write rules in these chains, too.
 _KUBELET_CHAINS = (chain_names.FIREWALL, chain_names.MARK_DROP, chain_names.MARK_MASQ, chain_names.POSTROUTING)
 FLUSHED = Code("flushed", DRIFT, "the named families and tables have no rules of kube-proxy", REWRITE)
-OTHER_VERSION = Code("other-version", DRIFT, "the rules are those of another version",
+OTHER_VERSION = Code("other-version", DRIFT, "the rules are those of another version of kube-proxy",
                      "Remove kube_nat_layout, so that the version is detected")
-OTHER_OPTION = Code("other-option", DRIFT, "an option contradicts the rules",
-                    "Correct kube-proxy's option or the variable. Beside kube-proxy, none is needed")
+OTHER_OPTION = Code("other-option", DRIFT, "the rules were written with another value of an option of kube-proxy",
+                    "Correct kube-proxy's option or your variable. While kube-proxy runs, its options are detected, "
+                    "so you can remove the variable")
 OTHER_NODE_NAME = Code("other-node-name", DRIFT,
                        "kube-proxy runs under another node name, so it selects other local endpoints",
                        "Start kube-proxy with the name of the Node object as --hostname-override")

@@ -13,7 +13,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE,
 NOT_RECORDED = Code("not-recorded", NOTE, "this version of kube-proxy or Felix is newer than any that was recorded",
                     "If healthy nodes differ, report it with the archive of metal.nodenet.collect")
 UNKNOWN_ADDITIONS = Code(
-    "unknown-additions", NOTE, "such a version may have added these chains, sets or rules, so they are not compared",
+    "unknown-additions", NOTE,
+    "a newer kube-proxy or Felix may have added these chains, sets or rules, so they are not compared",
     "Update the collection. Until then, check whether all nodes with this version have them")
 
 

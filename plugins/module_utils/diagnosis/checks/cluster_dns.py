@@ -20,7 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
 
 DNS_DOWN = Code("dns-down", BROKEN, "the DNS Service of the cluster has no ready endpoint that the node may use, or "
-                "a network policy keeps all pods from it",
+                "a network policy blocks the queries of all pods",
                 "Check the pods of the DNS Service: kubectl get pods -A -l k8s-app=kube-dns")
 
 

@@ -31,7 +31,7 @@ POD_ROUTE = Code("pod-route", WARNING, "the route to some pods is missing or lea
 ROUTING_RULE = Code(
     "routing-rule", WARNING, "a routing rule, such as that of a VPN, sends packets for pods another way than their "
     "route in the main table", "Add an earlier routing rule that looks up the network of the pods in the main table")
-DEFAULT_ROUTE = Code("default-route", NOTE, "all pods of other nodes are left to the default gateway",
+DEFAULT_ROUTE = Code("default-route", NOTE, "only the default route leads to the pods of other nodes",
                      "Check that the gateway has routes to the pods")
 
 

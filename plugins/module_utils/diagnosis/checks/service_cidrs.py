@@ -15,8 +15,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.
 
 SERVICE_CIDRS_UNKNOWN = Code(
     "service-cidrs-unknown", NOTE,
-    "the node drops traffic to unused cluster IPs, and the input has no ServiceCIDR to tell in which networks it "
-    "should. All other rules were compared",
+    "the rule that drops traffic to unused cluster IPs was not compared, because the input has no ServiceCIDR objects. "
+    "All other rules were compared",
     "Add servicecidrs to the export of the cluster, or allow the verb list for them")
 
 

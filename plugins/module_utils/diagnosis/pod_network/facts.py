@@ -11,8 +11,8 @@ from typing import NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, WARNING, Code
 
 NO_PEER_ROUTE = Code(
-    "no-peer-route", BROKEN, "the node has no route to the pods of another node, and the CNI does not leave them to "
-    "the gateway", "Restart the CNI's pod on this node, and read its log")
+    "no-peer-route", BROKEN, "the node has no route to the pods of another node, and with this CNI the default route "
+    "is not enough", "Restart the CNI's pod on this node, and read its log")
 TUNNEL_MISSING = Code("tunnel-missing", BROKEN, "the device that carries the packets of pods to other nodes is missing",
                       "Restart the CNI's pod on this node. If the device stays missing, check its kernel module")
 TUNNEL_ENTRY = Code(
@@ -25,7 +25,8 @@ WRONG_NODE_ADDRESS = Code(
     "wrong-node-address", BROKEN, "the CNI uses an address for a node at which other nodes cannot reach it",
     "Tell the CNI which interface to use (Calico: IP_AUTODETECTION_METHOD, flannel: --iface), and restart its pod")
 POD_NETWORK_RISK = Code(
-    "pod-network-risk", WARNING, "a link, tunnel or address of the pod network looks wrong, but that proves no outage",
+    "pod-network-risk", WARNING,
+    "a link, tunnel or address of the pod network looks wrong, but an outage is not certain",
     "Check the CNI on this node. nodenet_connect tries real connections")
 
 #: The topics of a summary. Each has the type with the same name; ``FAULTS`` have a list of ``Fault``.

@@ -25,8 +25,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options i
 _RIGHT_STATES = (6, 1)
 
 INVALID_PACKETS = Code(
-    "invalid_packets", WARNING, "from iptables mode: Linux before 6.1 takes some packets of long connections for "
-    "invalid, and only iptables mode drops these",
+    "invalid_packets", WARNING, "from iptables mode: Linux before 6.1 wrongly marks some packets of long connections "
+    "as invalid. iptables mode drops these, and nftables mode does not",
     "Set conntrack.tcpBeLiberal: true in the configuration of kube-proxy")
 
 

@@ -36,15 +36,19 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.net
 _SYSCTL_FOLDERS = ("/lib/sysctl.d", "/usr/lib/sysctl.d", "/usr/local/lib/sysctl.d", "/etc/sysctl.d")
 _forwarding = re.compile(r"(?m)^[ \t-]*net.ipv4.(?:ip_forward|conf.all.forwarding)[ \t]*=[ \t]*(\d)").findall
 
-IP_FORWARD = Code("ip_forward", WARNING, "from IPVS mode: no file in `sysctl.d` sets it, and kube-proxy no longer "
-                  "does. This shows only after a reboot", "Set net.ipv4.ip_forward = 1 in /etc/sysctl.d")
+IP_FORWARD = Code("ip_forward", WARNING, "from IPVS mode: kube-proxy will no longer switch forwarding on, and no file "
+                  "in `sysctl.d` does. Forwarding then stops at the next reboot",
+                  "Set net.ipv4.ip_forward = 1 in /etc/sysctl.d")
 SCHEDULER = Code(
-    "scheduler", WARNING, "from IPVS mode: endpoints are selected at random, so the stickiness of `sh` and `mh` ends",
+    "scheduler", WARNING, "from IPVS mode: endpoints will be selected at random. With the schedulers `sh` and `mh`, a "
+    "client has always reached the same one",
     "Set sessionAffinity: ClientIP in Services whose clients must keep their endpoint. Then set ipvs.scheduler: rr in "
     "the configuration of kube-proxy")
-OTHER_IPVS = Code("other_ipvs", WARNING, "from IPVS mode: each start of kube-proxy deletes all virtual servers, also "
-                  "those of keepalived or kube-vip", "Move them to another host or to a load balancer without IPVS")
-ARP = Code("arp", WARNING, "from IPVS mode: without `strictARP`, nodes answered ARP requests for external IPs",
+OTHER_IPVS = Code("other_ipvs", WARNING, "from IPVS mode: after the switch, each start of kube-proxy deletes all "
+                  "virtual servers, also those of keepalived or kube-vip",
+                  "Move them to another host or to a load balancer without IPVS")
+ARP = Code("arp", WARNING, "from IPVS mode: without `strictARP`, nodes answer ARP requests for external IPs. After the "
+           "switch, they do not",
            "Let a load balancer announce the address, or route it to the nodes. Then set ipvs.strictARP: true in the "
            "configuration of kube-proxy")
 TRAFFIC_POLICY = Code("traffic_policy", WARNING, "from IPVS mode: `internalTrafficPolicy: Local` no longer falls back "

@@ -47,7 +47,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing 
 ROUTE = Code("route", WARNING, "from IPVS mode: service addresses are no longer local, so processes on the node need a "
              "route to them", "Add a route that covers this address, such as a default route")
 INPUT_RULES = Code(
-    "input_rules", WARNING, "from IPVS mode: rules in INPUT or OUTPUT stop restricting a service",
+    "input_rules", WARNING, "from IPVS mode: rules in INPUT or OUTPUT drop some connections to a service. After the "
+    "switch, they no longer do",
     "If that is intended, also drop them in PREROUTING of the table raw or mangle. Otherwise accept them now")
 
 
