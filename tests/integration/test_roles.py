@@ -73,6 +73,15 @@ def test_prerequisites_set_route_localnet_only_if_node_ports_need_it(fleet: Flee
     assert sysctl(one, LOCALNET) == "1"
 
 
+@pytest.mark.parametrize(("mode", "expected"), [("iptables", "1"), ("nftables", "0")])
+def test_the_role_node_sets_route_localnet_only_in_iptables_mode(fleet: Fleet, mode: str, expected: str) -> None:
+    """The rules of nftables mode do not keep other hosts away from the node's loopback addresses."""
+    node = fleet.nodes["node-1"]
+    node.exec("sysctl", "-q", "-w", f"{LOCALNET}=0")
+    fleet.role("node", tasks_from="prerequisites", **DISABLED, kube_nat_mode=mode).ok()
+    assert sysctl(node, LOCALNET) == expected
+
+
 def test_prerequisites_can_be_disabled(fleet: Fleet) -> None:
     assert not fleet.role("prerequisites", **DISABLED, prerequisites_route_localnet="never").ok().changed()
     assert not (fleet.folder / "sysctl.conf").exists()
