@@ -18,7 +18,8 @@
 #                                   unmasqueraded]. A node with such changes keeps its old rules. See the option refuse
 #                                   of metal.nodenet.kube_nat_chains. It adds to node_refuse and kube_nat_refuse
 #   nodenet_serial                  sizes of the batches (default [1, "20%", "100%"])
-#   nodenet_commit_confirm          use a guard (default true)
+#   nodenet_commit_confirm          use a guard (default true). Without it, a node keeps its new rules even if a probe
+#                                   fails, and rollback.yml cannot undo the run
 #   nodenet_commit_confirm_timeout  seconds until an unconfirmed node rolls back (default 120)
 #   nodenet_probes                  checks that must succeed before a node is confirmed. Each has a name, optionally
 #                                   from: controller (default node), and one of

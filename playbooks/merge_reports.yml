@@ -10,7 +10,7 @@
 #   nodenet_fail_on  as for verify.yml
 #   nodenet_ignore   as for verify.yml
 #   nodenet_hosts    the hosts that must have a result (default all)
-#   nodenet_dir      directory for the report (default .nodenet, beside the inventory)
+#   nodenet_dir      directory for the report (default: .nodenet next to the inventory)
 - name: Merge the results of all slices
   hosts: "{{ groups | metal.nodenet.node_hosts(nodenet_hosts | default(none), required=true) }}"
   strategy: linear

@@ -18,18 +18,18 @@
 #                                     context
 #   nodenet_cluster_objects           use this list of objects instead. Without these three variables, the source is
 #                                     that of the inventory plugin metal.nodenet.cluster
-#   nodenet_current_endpoints         show moved endpoints apart from the change, and let apply.yml use the endpoints
-#                                     of its own time (default false)
-#   nodenet_select                    JMESPath expressions by kind that select objects
+#   nodenet_current_endpoints         list endpoints that have moved in a line of their own, and make a plan that stays
+#                                     valid when more of them move (default false)
+#   nodenet_select                    use only some objects: a dictionary with a JMESPath expression for each kind
 #   nodenet_allow_empty               accept a cluster without services (default false)
-#   nodenet_max_service_loss_percent  maximum share of services that may have disappeared since the last run (default
-#                                     20)
+#   nodenet_max_service_loss_percent  fail if more than this percentage of the services has disappeared since the last
+#                                     plan or apply (default 20)
 #   nodenet_service_cidrs, nodenet_node_networks
 #                                     networks that must not overlap with each other or with IP pools
 #   nodenet_overlaps                  what to do if they overlap: fail (default), warn or ignore
 #   nodenet_fail_on                   if this list has the entry changes, fail if a node would change. See docs/ci.md
-#   nodenet_dir                       directory on the controller for snapshots and plans (default .nodenet, beside the
-#                                     inventory)
+#   nodenet_dir                       directory on the controller for snapshots and plans (default .nodenet in the
+#                                     directory of the inventory)
 - name: Plan the changes of all nodes
   hosts: "{{ fleet_hosts }}"
   strategy: linear

@@ -1,6 +1,6 @@
 ---
 # Installs packages, loads the kernel module br_netfilter and sets sysctls on all nodes. Run it before a change window.
-# Changes no rules.
+# Changes no rules. No rollback undoes it, so read roles/prerequisites/README.md first.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.prepare
 #

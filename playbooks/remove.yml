@@ -1,7 +1,8 @@
 ---
-# Removes everything that the collection created on the nodes: rules, sets, systemd units, the node agent and its saved
-# data. Packages, the current values of sysctls, and rules of other programs do not change. Stops at the first failure.
-# Ends with a table of what happened on each node.
+# Removes what the collection created on the nodes: rules, sets, systemd units, the node agent and its saved data.
+# Calico's rules are removed only with node_calico_nat: true. Packages, the current values of sysctls, and rules of
+# other programs do not change. Services stop working on the nodes, and rollback.yml cannot undo that. Stops at the
+# first failure, and ends with a table of what happened on each node.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.remove
 #

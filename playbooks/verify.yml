@@ -13,7 +13,7 @@
 #                          context
 #   nodenet_cluster_file   read the cluster from this file or directory on the controller instead
 #   nodenet_hosts          the hosts to audit (default: all nodes of the inventory)
-#   nodenet_dir            directory on the controller for the reports (default .nodenet, beside the inventory)
+#   nodenet_dir            directory on the controller for the reports (default: .nodenet next to the inventory)
 #   nodenet_access         how to reach the nodes: inventory (default) uses its connection, such as SSH. pod creates
 #                          a privileged pod on each node, also with --check, and deletes it. See docs/audit.md
 #   nodenet_pod_image      the image of these pods (default docker.io/library/python:3.13-slim)
@@ -32,7 +32,8 @@
 #                          node-1.iptables-save. The nodes are not accessed then. See docs/files.md
 #
 # The options of kube-proxy and Felix are detected. To override one, set its variable of the role metal.nodenet.node,
-# such as kube_nat_masquerade_all. The variables of plan.yml that select and check objects apply here too.
+# such as kube_nat_masquerade_all. nodenet_select of plan.yml applies here too. So do its checks for lost services and
+# overlapping networks, but an audit only reports them and continues.
 - name: Audit all nodes
   hosts: "{{ fleet_hosts }}"
   strategy: linear

@@ -20,7 +20,7 @@ node_name: "{{ inventory_hostname }}"
 
 # ---- the change window ----
 
-# The plan fixes options, modes, pools and frontends. Apply reads the endpoints again before each batch.
+# The plan pins options, modes, pools and frontends. Apply reads the endpoints again before each batch.
 nodenet_current_endpoints: true
 nodenet_serial: [1, "20%", "100%"]
 nodenet_commit_confirm_timeout: 120

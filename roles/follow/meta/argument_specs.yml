@@ -55,8 +55,8 @@ argument_specs:
         default: 30
       follow_max_service_loss_percent:
         description:
-          - If a new list of the API server lacks more of the known Services, it is reported and held back. V(100)
-            accepts every list.
+          - If a new list of the API server lacks more than this percentage of the known Services, it is reported and
+            held back. V(100) accepts every list.
         type: float
         default: 50
       follow_loss_confirmation_period:
@@ -73,13 +73,13 @@ argument_specs:
         default: {}
       follow_healthz_bind_address:
         description:
-          - Address for C(/healthz) and C(/livez), with the responses of kube-proxy. Empty to not serve them.
+          - Address for C(/healthz) and C(/livez), with the responses of kube-proxy. An empty value switches them off.
             V(0.0.0.0) stands for all addresses of both families.
         type: str
         default: "0.0.0.0:10256"
       follow_metrics_bind_address:
         description:
-          - Address for C(/metrics), with the names of kube-proxy. Empty to not serve them.
+          - Address for C(/metrics), with the names of kube-proxy. An empty value switches it off.
         type: str
         default: "127.0.0.1:10249"
       follow_state_dir:

@@ -64,8 +64,8 @@ argument_specs:
       node_state: &node_state
         description:
           - V(present) creates and updates the rules.
-          - V(absent) removes all chains, rules and sets of the collection. The roles C(prerequisites) and
-            C(persistence) do not run.
+          - V(absent) removes the chains, rules and sets of the roles that O(node_kube_nat) and O(node_calico_nat)
+            switch on. The roles C(prerequisites) and C(persistence) do not run.
         type: str
         choices: [present, absent]
         default: present
