@@ -10,3 +10,5 @@ bugfixes:
   - >-
     The Calico modules can be removed while a foreign rule leads to a shared chain of iptables, such as
     ``cali-POSTROUTING``. The chain is emptied with a warning.
+  - >-
+    Native nft rules are evaluated in a support bundle that has one file for each table of iptables.

@@ -13,14 +13,16 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.audit import Read, audit
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import Changes
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_state
+from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputFile
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import COLLECTED_NODE
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
 from support.audits import audit_live, audit_request, audit_saved
 from support.calico import MASQ
 from support.connections import LONG, SHORT
 from support.explain import explain, read_state
-from support.native_rules import HEALTHY, IN_BUILT_IN_CHAINS, TAILSCALE, VPN
+from support.native_rules import HEALTHY, IN_BUILT_IN_CHAINS, MISPRINTED, TAILSCALE, VPN
 from support.network_audits import captured
 from support.wired_node import BRIDGED, OPTIONS, ROUTED, wired_node
 
@@ -150,6 +152,16 @@ def test_no_yes_past_a_rule_that_cannot_be_read(wired):
     assert not result["changed"] and "no nft on this node" in str(result["findings"])
 
 
+def test_a_native_jump_to_a_chain_of_kube_proxy_is_traced_with_and_without_nft(wired):
+    load(wired, "insert rule ip nat PREROUTING ct state new jump KUBE-SERVICES\n")
+    content = captured({"node1": wired.node})["node1"]
+    assert_ok(audit_captured(wired, content))
+    assert answer(wired, CapturedState(content)).word == "yes"
+    content["errors"]["ip nat"] = ["no nft on this node", True]
+    assert answer(wired, CapturedState(content)).word not in ("yes", "no")
+    assert not audit_captured(wired, content)["changed"]
+
+
 def test_each_missing_rule_of_kube_proxy_is_found_and_repaired(wired):
     def handles():
         listing = wired.node.exec("nft", "--handle", "list", "ruleset", "ip")
@@ -230,6 +242,27 @@ def test_a_native_rule_that_drops_is_named_in_saved_files(wired, tmp_path, name)
     load(wired, f"{VPN}{script}\n")
     result = audit_saved(objects(wired), saved(wired, tmp_path), **OPTIONS)
     assert not result["changed"] and re.search(f"(?i){text}|ctstate NEW", str(alarms(result))), result
+
+
+def test_a_bundle_with_a_file_for_each_table_keeps_its_native_rules(wired, tmp_path):
+    load(wired, MISPRINTED)
+    commands = {"nat": ["iptables-save", "-t", "nat"], "filter": ["iptables-save", "-t", "filter"],
+                "nft": ["nft", "list", "ruleset"]}
+    for name, command in commands.items():
+        (tmp_path / name).write_text(wired.node.exec(*command))
+    nat, filter_table, listing = (InputFile(str(tmp_path / name), name) for name in commands)
+    state = SavedState("node1", {"iptables-save": [nat, filter_table], "nft": [listing]}, "bundle")
+    assert state.dumps("ipv4")["nft"].native_tables == {"filter"}
+
+
+def test_an_archive_of_version_2_keeps_its_native_rules(wired):
+    load(wired, MISPRINTED)
+    content = json.loads(json.dumps(captured({"node1": wired.node})["node1"]))
+    for family in ("ipv4", "ipv6"):
+        content["parts"][family]["backends"]["nft"][2:] = [["table `filter' has rules that only nft can show"]]
+    [state] = COLLECTED_NODE.read({"version": 2, "states": [content]}, "node1")["states"]
+    assert not CapturedState(state).dumps("ipv4")["nft"].notices
+    assert_ok(audit_captured(wired, state))
 
 
 def test_one_listing_of_both_families_gives_no_false_difference(wired, tmp_path):

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import partial
 from typing import Any
@@ -29,7 +29,7 @@ def capture(node: NodeState, more: Iterable[Part[Any]] = ()) -> dict[str, Any]:
     def iptables(family: str) -> dict[str, Any]:
         tools, dumps = node.tools(family), node.dumps(family)
         return {"default": tools.default, "backends": {
-            name: [tool.version, *((dumps[name].text, dumps[name].notices) if name in dumps else ("", ()))]
+            name: [tool.version, *_dump_fields(dumps.get(name) or Dump(""))]
             for name, tool in tools.by_backend.items()}}
 
     readers: dict[str, Callable[[], Any]] = {"sets": lambda: {
@@ -53,6 +53,12 @@ def capture(node: NodeState, more: Iterable[Part[Any]] = ()) -> dict[str, Any]:
     return {"parts": parts, "errors": errors, "facts": node.facts, "notes": node.notes}
 
 
+def _dump_fields(dump: Dump) -> list[Sequence[str]]:
+    """Return the arguments of ``Dump``. The last two are left out on a node without native rules."""
+    tables = [sorted(dump.native_tables), sorted(dump.converted_tables)] if dump.native_tables else []
+    return [dump.text, dump.notices, *tables]
+
+
 class CapturedState(NodeState):
     """The state in a result of :func:`capture`."""
 
@@ -71,9 +77,9 @@ class CapturedState(NodeState):
         if part is None:
             return super()._find_tools(family)
         tools = {}
-        for backend, (version, text, notices) in part["backends"].items():
+        for backend, (version, *fields) in part["backends"].items():
             tools[backend] = Iptables(family, backend, (f"{base_name(family)}-save", "", None), tuple(version), 0)
-            self._parts["dump", family, backend] = Dump(text, notices)
+            self._parts["dump", family, backend] = Dump(*fields)
         return IptablesTools(family, tools, part["default"])
 
     def _read_sets(self) -> Mapping[str, CurrentSet]:

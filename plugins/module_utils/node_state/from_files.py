@@ -116,8 +116,10 @@ class SavedState(NodeState):
         # Whoever needs the listing reports its errors.
         with suppress(BackendError, SaveFormatError):
             listings = {} if backend == LEGACY else self._content(RULESET_FILE)
-        text = with_missing_tables(text, family, listings)
+        text, converted = with_missing_tables(text, family, listings)
         rules = read_iptables(text, skipped)
+        if rules and converted:
+            rules = Dump(rules[0].text, converted_tables=converted), rules[1]
         if rules and (backend == NFT or "(nf_tables)" in text):
             return with_placeholders(rules[0], family, listings), rules[1]
         return rules

@@ -5,8 +5,22 @@
 
 from __future__ import annotations
 
+import re
+
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import version_1
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import Format
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import Content, Format
+
+
+def _with_native_tables(old: Content) -> Content:
+    """Return a collected node with a list of the tables that have native rules. Version 2 has a notice for each."""
+    table_in = re.compile(r"table `(\w+)' has rules that only nft can show").fullmatch
+    for state in old["states"]:
+        for family in state["parts"].keys() & {"ipv4", "ipv6"}:
+            for backend in state["parts"][family]["backends"].values():
+                if tables := [match[1] for match in map(table_in, backend[2]) if match]:
+                    backend[2:] = [notice for notice in backend[2] if not table_in(notice)], tables
+    return old
+
 
 # The state directory of a node.
 #: Version 3 adds Calico's dataplane ``nftables``, and the markers for its sets.
@@ -35,7 +49,8 @@ AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}], ke
 LAST_SERVICES = Format("services of the last snapshot")
 LAST_RUN = Format("last run")
 #: Version 2 adds parts, and fields at the end of links and routes. Where they are missing, they read as unknown.
-COLLECTED_NODE = Format("collected node", [dict])
+#: Version 3 lists the tables that have native rules.
+COLLECTED_NODE = Format("collected node", [dict, _with_native_tables])
 POD_NAMES = Format("pod names")
 
 #: The version of each format that the node agent reads.

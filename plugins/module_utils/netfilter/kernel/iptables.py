@@ -28,11 +28,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nat
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import is_dormant
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPTABLES_TABLES, IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import (
-    Dump,
-    chain_lines,
-    native_notice,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, chain_lines
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
 
 NFT = "nft"
@@ -108,8 +104,8 @@ class Iptables:
         from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import (
             with_placeholders,
         )
-        return Dump(with_placeholders(self.family, dump, chains, self.version),
-                    [*dump.notices, *map(native_notice, sorted(native))])
+        return Dump(with_placeholders(self.family, dump, chains, self.version), dump.notices,
+                    native | dump.native_tables)
 
     def _save_shown(self, *options: str) -> Dump | None:
         """Run ``iptables-save``. Return None if it cannot show a table that can be read chain by chain."""
@@ -124,9 +120,8 @@ class Iptables:
         return None if can_read_chains and dump.native_tables else dump
 
     def _save_by_table(self) -> Dump:
-        dumps = [self._save_shown("-t", table) or self._save_by_chain(table)
-                 for table in IPTABLES_TABLES if chain_policies(self.family, table)]
-        return Dump("".join(dump.text for dump in dumps), (notice for dump in dumps for notice in dump.notices))
+        return Dump.joined([self._save_shown("-t", table) or self._save_by_chain(table)
+                            for table in IPTABLES_TABLES if chain_policies(self.family, table)])
 
     def _save_by_chain(self, table: str) -> Dump:
         policies = chain_policies(self.family, table)
@@ -135,7 +130,7 @@ class Iptables:
         text = "".join(self._list_chains(table, names[start:start + _LISTED_AT_ONCE])
                        for start in range(0, len(names), _LISTED_AT_ONCE))
         declarations = "".join(f":{name} {policies[name]} [0:0]\n" for name in names)
-        return Dump(f"*{table}\n{declarations}{text}COMMIT\n", [native_notice(table)])
+        return Dump(f"*{table}\n{declarations}{text}COMMIT\n", native_tables=[table])
 
     def _list_chains(self, table: str, chains: Sequence[str]) -> str:
         """Return the rules of chains as ``iptables-save`` would."""

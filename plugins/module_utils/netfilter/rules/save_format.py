@@ -18,10 +18,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text
 _comment = re.compile(r"\n#(.*)")
 #: The packet counters of a built-in chain.
 _counters = re.compile(r"(\n:\S+ [A-Z]+) \[\d+:\d+\](?=\n)")
-#: Finds the table in a notice of iptables-save about native rules or chains, and in that of :func:`native_notice`.
-native_table_in = re.compile(r"[Tt]able `?(\w+)'? (?:is incompatible|contains incompatible|has rules that only)").search
-#: The end of the notice about a table that was converted from the listing of nft.
-FROM_LISTING = ", and is converted from its listing"
+#: Finds the table in a notice of iptables-save about native rules or chains.
+native_table_in = re.compile(r"[Tt]able `?(\w+)'? (?:is|contains) incompatible").search
 #: More than all comments of a rule have. Each has at most 256 characters.
 _MAX_QUOTED = 4096
 
@@ -29,11 +27,24 @@ _MAX_QUOTED = 4096
 class Dump:
     """The output of ``iptables-save``. It is parsed on first use of :attr:`tables`."""
 
-    def __init__(self, text: str, notices: Iterable[str] = ()) -> None:
+    def __init__(self, text: str, notices: Iterable[str] = (), native_tables: Iterable[str] = (),
+                 converted_tables: Iterable[str] = ()) -> None:
         self.text = text
         self._tables: Tables | None = None
         #: Warnings of the tool, from its error output and from comment lines.
         self.notices = tuple(dict.fromkeys([*_notices(text), *notices]))
+        #: The tables that were converted from a saved listing of ``nft``. Their rules lack the comments.
+        self.converted_tables = frozenset(converted_tables)
+        #: The tables that have rules or chains that only ``nft`` can show, including those that the tool has named.
+        self.native_tables = self.converted_tables.union(
+            native_tables, (match[1] for match in map(native_table_in, self.notices) if match))
+
+    @classmethod
+    def joined(cls, dumps: Sequence[Dump]) -> Dump:
+        """Return one dump with the tables of several."""
+        return cls("".join(dump.text for dump in dumps), (notice for dump in dumps for notice in dump.notices),
+                   (name for dump in dumps for name in dump.native_tables),
+                   (name for dump in dumps for name in dump.converted_tables))
 
     @classmethod
     def of_tables(cls, tables: Tables) -> Dump:
@@ -50,16 +61,6 @@ class Dump:
         return self._tables
 
     @property
-    def native_tables(self) -> set[str]:
-        """The tables that have rules or chains that only ``nft`` can show."""
-        return {match[1] for match in map(native_table_in, self.notices) if match}
-
-    @property
-    def converted_tables(self) -> set[str]:
-        """The tables that were converted from a saved listing of ``nft``. Their rules lack the comments."""
-        return {name for name in self.native_tables if native_notice(name) + FROM_LISTING in self.notices}
-
-    @property
     def digest(self) -> str:
         """A hash of all rules and policies in their order, computed without parsing."""
         text = _counters.sub(r"\1", _comment.sub("", "\n" + self.text))
@@ -70,11 +71,6 @@ class Dump:
         if not self.text:
             return any(name.startswith(tuple(prefixes)) for table in self.tables.values() for name in table.chains)
         return any(f"\n:{prefix}" in self.text for prefix in prefixes)
-
-
-def native_notice(table: str) -> str:
-    """Return the notice that puts a table into :attr:`Dump.native_tables`."""
-    return f"table `{table}' has rules that only nft can show"
 
 
 def parse(text: str) -> Tables:

@@ -75,7 +75,7 @@ def saved_tools(family: str, files: Sequence[SavedRules], advice: str, warnings:
         tool = _SavedIptables(family, rules, advice)
         first = tools.setdefault(tool.backend, tool)
         if first.rules.dump.tables.keys().isdisjoint(rules.dump.tables):
-            first.rules = first.rules._replace(dump=Dump(first.rules.dump.text + rules.dump.text))
+            first.rules = first.rules._replace(dump=Dump.joined([first.rules.dump, rules.dump]))
         elif any(first.rules.dump.tables.get(name) != table for name, table in rules.dump.tables.items()):
             warnings.append(f"{rules.title} is skipped, because {first.rules.title} has the same backend and table")
     used = [one for one in tools.values() if one.rules.dump.has_chain(("KUBE-", "cali-"))]

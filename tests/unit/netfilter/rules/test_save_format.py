@@ -132,3 +132,10 @@ def test_empty_output_has_no_tables() -> None:
 ])
 def test_targets_are_not_taken_from_comments(rule: str, target: str) -> None:
     assert target_of(rule) == target
+
+
+def test_only_data_and_the_notices_of_iptables_make_a_table_native() -> None:
+    dump = Dump("# table `nat' has rules that only nft can show, and is converted from its listing\n*nat\nCOMMIT\n")
+    assert (dump.native_tables, dump.converted_tables) == (set(), set())
+    dump = Dump("# Table `raw' is incompatible, use 'nft' tool.\n", native_tables=["nat"], converted_tables=["filter"])
+    assert (dump.native_tables, dump.converted_tables) == ({"raw", "nat", "filter"}, {"filter"})
