@@ -129,3 +129,13 @@ def test_a_delegated_task_uses_the_newer_python_of_its_node(fleet: Fleet) -> Non
         {"metal.nodenet.packet_trace": {"source": "10.244.1.9", "destination": "10.96.0.1", "destination_port": 80},
          "delegate_to": "node1", "register": "traced", "failed_when": "not traced.tree"}]}])
     fleet.run("play.json").ok()
+
+
+def test_follow_is_removed_from_a_node_with_an_old_python(fleet: Fleet) -> None:
+    install(fleet, "node1", RHEL_8, has_newer=True)
+    credentials = fleet.folder / "old-state/follow"
+    credentials.mkdir(parents=True)
+    fleet.write("play.json", [{"hosts": "node1", "gather_facts": False, "roles": [
+        {"role": "metal.nodenet.follow", "follow_state": "absent", "follow_state_dir": str(credentials.parent)}]}])
+    assert fleet.run("play.json").ok().count("rescued") == {"node1": 1}
+    assert not credentials.exists()

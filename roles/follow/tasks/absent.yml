@@ -1,19 +1,9 @@
 ---
 # The rules stay on the node, and the node agent too: the role persistence may use it.
 - name: Check whether the unit is installed
-  block:
-    - name: Check whether the unit is installed
-      ansible.builtin.stat:
-        path: "{{ follow_unit_dir }}/nodenet-follow.service"
-      register: follow_unit
-  rescue:
-    - name: Use a newer Python, if the interpreter is too old
-      ansible.builtin.import_tasks: ../../node/tasks/newer_python.yml
-
-    - name: Check again whether the unit is installed
-      ansible.builtin.stat:
-        path: "{{ follow_unit_dir }}/nodenet-follow.service"
-      register: follow_unit
+  ansible.builtin.import_tasks: ../../node/tasks/first_module.yml
+  vars:
+    fleet_first_module: ../../follow/tasks/find_unit.yml
 
 - name: Stop and disable the program
   ansible.builtin.systemd_service:

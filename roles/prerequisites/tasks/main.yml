@@ -3,15 +3,9 @@
   ansible.builtin.import_tasks: ../../node/tasks/check_ansible.yml
 
 - name: Inspect the node
-  block:
-    - name: Inspect the node
-      ansible.builtin.import_tasks: inspect.yml
-  rescue:
-    - name: Use a newer Python, if the interpreter is too old
-      ansible.builtin.import_tasks: ../../node/tasks/newer_python.yml
-
-    - name: Inspect the node again
-      ansible.builtin.import_tasks: inspect.yml
+  ansible.builtin.import_tasks: ../../node/tasks/first_module.yml
+  vars:
+    fleet_first_module: ../../prerequisites/tasks/inspect.yml
 
 # Nodes that have everything may have no package repository, so nothing is installed there.
 - name: Install packages

@@ -1,0 +1,4 @@
+---
+- name: Detect the service manager and the Python interpreter
+  ansible.builtin.setup:
+    gather_subset: ["!all", "!min", python, service_mgr]
