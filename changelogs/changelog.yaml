@@ -423,8 +423,8 @@ releases:
           a package.
         - In a plan with ``nodenet_current_endpoints``, the field ``chains`` of a
           group names the service ports that change, as the diff does.
-        - Last-applied configurations and rollback snapshots now have format 3, and
-          cluster snapshots format 5. Older files and plans still work.
+        - Last-applied configurations now have format 4, rollback snapshots format
+          3, and cluster snapshots format 5. Older files and plans still work.
         - On a cluster that changes, the nodes compare their rules themselves, as
           on a quiet cluster. The controller only checks the services that have changed
           during the request.

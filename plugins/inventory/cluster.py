@@ -128,7 +128,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.nodes import
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import as_text
+from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import as_text, typed_result
 
 #: The group of all nodes.
 _GROUP = "nodes"
@@ -232,6 +232,11 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
                 self.inventory.set_variable(name, variable, value)
         self._add_host_to_composed_groups(self.get_option("groups"), {}, name, strict=strict)
         self._add_host_to_keyed_groups(self.get_option("keyed_groups"), {}, name, strict=strict)
+
+    def _compose(self, template: str, variables: Mapping[str, Any], *args: Any, **kwargs: Any) -> Any:
+        """Return the result of an expression in ``compose`` or ``keyed_groups``."""
+        compose = super()._compose
+        return typed_result(lambda expression: compose(expression, variables, *args, **kwargs), template)
 
 
 def _existing(option: str, given: str, source_file: str) -> str:

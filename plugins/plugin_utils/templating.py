@@ -10,7 +10,7 @@ is undefined as a whole if one of its values is.
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from typing import Any, TypeVar, cast
 
 import ansible.errors
@@ -47,6 +47,18 @@ def evaluate(templar: Any, value: Any) -> Any:
         return templar.template(value)
     except ansible.errors.AnsibleValueOmittedError:
         return None
+
+
+def typed_result(result_of: Callable[[str], Any], expression: str) -> Any:
+    """Return the result of an expression with its own type.
+
+    Outside of a list, 2.18 turns a number and none into texts, and the text ``True`` into a boolean.
+    """
+    if HAS_TRUST:
+        return result_of(expression)
+    results = result_of(f"[({expression})]")
+    # A list with a value that has no literal, such as a date, is one text.
+    return results[0] if isinstance(results, list) else result_of(expression)
 
 
 def is_defined(templar: Any, name: str, value: Any) -> bool:

@@ -19,9 +19,9 @@ from support.playbooks import PlaybookRun, run_plays
 pytestmark = pytest.mark.slow
 
 
-def run_role(agent: Agent, folder: Path, **variables: Any) -> PlaybookRun:
+def run_role(agent: Agent, folder: Path, verbosity: str = "-vvv", **variables: Any) -> PlaybookRun:
     """Run the role. Its controller is outside of the node's namespace, so it does not ask the API."""
-    return run_plays(folder, [{"hosts": "nodes", "roles": ["metal.nodenet.follow"]}], {"node1": agent.node}, "-vvv",
+    return run_plays(folder, [{"hosts": "nodes", "roles": ["metal.nodenet.follow"]}], {"node1": agent.node}, verbosity,
                      "--diff", follow_kubeconfig=str(folder / "pki/kubeconfig"), follow_check_credentials=False,
                      follow_state_dir=str(agent.folder), follow_unit_dir=str(folder),
                      ansible_facts={"service_mgr": "runit", "python": {"executable": sys.executable}}, **variables)
@@ -46,5 +46,7 @@ def test_without_systemd_the_suggested_command_works(nft_agent: Agent, tmp_path:
 def test_invalid_options_are_refused_first(nft_agent: Agent, tmp_path: Path, variables: dict[str, Any],
                                            message: str) -> None:
     create_certificates(tmp_path / "pki")
-    run_role(nft_agent, tmp_path, **variables).failed(message)
+    # With -vvv, ansible-core 2.18 shows a traceback for each error of an action plugin.
+    run = run_role(nft_agent, tmp_path, "-vv", **variables).failed(message)
+    assert "hidden" not in run.text
     assert not nft_agent.folder.exists()

@@ -59,7 +59,8 @@ class Source:
     def refused(self, message: str, **options: Any) -> None:
         """Fail the test unless the inventory is empty and a warning has this message."""
         run = self.run(**options)
-        assert message in run.flat, run.text
+        # ansible-core 2.18 breaks the lines of a warning, also inside a word.
+        assert "".join(message.split()) in "".join(run.text.split()), run.text
         assert "Traceback" not in run.text
         assert json.loads(run.stdout)["_meta"]["hostvars"] == {}
 
@@ -141,13 +142,29 @@ def test_strict_decides_about_invalid_expressions(source: Source) -> None:
     source.refused("Could not set rack for host node-3", **options, strict=True)
 
 
+def test_expressions_keep_their_types_and_texts_stay_texts(source: Source) -> None:
+    compose = {"zero": "1 - 1", "nothing": "none", "ready": "nodenet_node.conditions.Ready", "list": "'[1]'",
+               "rack": "nodenet_node.labels['example.com/rack'] | upper", "names": "[nodenet_node.name] | map('upper')"}
+    inventory = source.read(cluster="cluster.yml", compose={**compose, "unknown": "nodenet_node.unknown"},
+                            groups={"nonzero": "zero | bool"},
+                            keyed_groups=[{"key": "nodenet_node.conditions.Ready", "prefix": "ready"}])
+    variables = inventory["_meta"]["hostvars"]["node-2"]
+    assert {name: variables[name] for name in compose} == {
+        "zero": 0, "nothing": None, "ready": "False", "list": "[1]", "rack": "{{ 7 * 6 }}", "names": ["NODE-2"]}
+    assert "unknown" not in variables
+    assert groups(inventory) == {**GROUPS, "ready_True": ["node-1"], "ready_False": ["node-2"]}
+
+
 def test_the_cache_replaces_requests(source: Source, server: ClusterApi) -> None:
     options = {"kubeconfig": "kubeconfig", "cache": True, "cache_plugin": "ansible.builtin.jsonfile",
                "cache_connection": str(source.folder / "cache")}
     first = source.read(**options)
     assert source.read(**options) == first
     assert len(server.requests) == 1
-    source.read("--flush-cache", **options)
+    # In ansible-core 2.18, ansible-inventory lacks this option.
+    (source.folder / "play.yml").write_text("- hosts: nodes\n")
+    assert run_ansible("ansible-playbook", "-i", "test.nodenet.yml", "--flush-cache", "--list-hosts", "play.yml",
+                       folder=source.folder).returncode == 0
     assert len(server.requests) == 2
     source.read(**options, context="test")
     assert len(server.requests) == 3, "another context is another cluster"

@@ -12,6 +12,7 @@ from unittest.mock import Mock
 
 import pytest
 import yaml
+from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import HAS_TRUST
 from support.fleet import TOP, Fleet, cluster
 
 CONSOLE = TOP / "playbooks/callback_plugins/nodenet_console.py"
@@ -48,7 +49,8 @@ def test_drift_stops_the_run_without_an_error_block(fleet):
 @pytest.mark.slow
 def test_the_plays_of_the_user_keep_their_warnings_and_errors(fleet):
     after_verify(fleet, {"ansible.builtin.command": "false"}, nodenet_fail_on=["failed"]).failed(
-        "[ERROR]: Task failed", "is using the discovered Python interpreter")
+        "[ERROR]: Task failed" if HAS_TRUST else "fatal: [node1]: FAILED!",
+        "is using the discovered Python interpreter")
 
 
 def console_in_verify(hosts, **replaced):

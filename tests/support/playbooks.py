@@ -38,7 +38,9 @@ class PlaybookRun:
         assert self.code != 0, self.text[-6000:]
         assert "Traceback" not in self.text, self.text[-6000:]
         for message in messages:
-            assert message in self.flat, f"{message!r} is not in:\n{self.text[-6000:]}"
+            # ansible-core 2.18 prints a message only as YAML, which doubles its quotes.
+            assert message in self.flat or message in self.flat.replace("''", "'"), (
+                f"{message!r} is not in:\n{self.text[-6000:]}")
         return self
 
     def count(self, result: str) -> dict[str, int]:

@@ -20,13 +20,14 @@ mounted=/collections/ansible_collections/metal/nodenet
 
 section() { printf '\n=== %s\n' "$1"; }
 
-# Other tests expect the wording of newer versions in Ansible's own messages.
+# Only a selection, because all tests of playbooks would take too long.
 test_oldest_ansible() (
     PYTHONPATH=$(python "$top/tests/tools/other_ansible.py" 2.18)
     export PYTHONPATH
     "$top/tests/tools/check.sh" demo
     cd "$top/tests/integration"
     pytest -q -n 2 --dist worksteal ../unit/plugin_utils/test_settings.py test_fleet_ci.py \
+        test_inventory.py \
         test_fleet_apply.py::test_plan_apply_verify_heal_restore_roll_back_and_remove \
         test_fleet_apply.py::test_probes_run_on_the_node_or_the_controller \
         test_explain.py::test_the_playbook_with_live_unreachable_and_saved_nodes \
