@@ -15,7 +15,6 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RUN_FAILED
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
@@ -38,6 +37,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.progress imp
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_node_name
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.audit_code import audit_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.client import delete_pods
@@ -129,7 +129,7 @@ class ActionModule(ActionBase):
 
     def _read(self, progress: Progress, node: str) -> dict[str, Any]:
         has_pod = use_pod(self, Variables.of_task(self, self._variables), self._variables, node)
-        result = self._run_on_node("node_audit", request=pack(state_request(progress.follower.question)))
+        result = self._run_on_node("node_audit", **audit_arguments(state_request(progress.follower.question)))
         if result.get("failed"):
             reason = one_line(error_of(result))
             progress.responses[node] = Cause(NODE_UNREACHABLE if result.get("unreachable") else RUN_FAILED,

@@ -25,7 +25,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
     AuditResponse,
     audit_node,
     decompress,
-    pack,
     unpack,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
@@ -53,6 +52,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.audit_code import audit_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import use_pod
@@ -202,7 +202,7 @@ class ActionModule(ActionBase):
 
     def _ask(self, request: AuditRequest) -> AuditResponse:
         """Run the module on the node."""
-        result = run_on_node(self, "metal.nodenet.node_audit", {"request": pack(request)}, self._variables.raw)
+        result = run_on_node(self, "metal.nodenet.node_audit", audit_arguments(request), self._variables.raw)
         if result.get("failed"):
             raise ValueError(error_of(result))
         response: AuditResponse = unpack(result["response"])

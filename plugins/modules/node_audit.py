@@ -53,7 +53,7 @@ options:
     default: 10
   request:
     description:
-      - Everything that the node needs for the comparison.
+      - The code and the data that the node needs for the comparison.
       - The module's action plugin sets this option. Do not set it in a task.
     type: str
 attributes:
@@ -109,13 +109,11 @@ if __name__ == "__main__":
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import exit_with
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
-    AuditRequest,
-    audit_node,
-    pack,
-    unpack,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.packed_code import import_from
+
+#: The option ``request`` has the packed code of these modules, the separator, and a packed ``AuditRequest``.
+PACKED_MODULES = ("commands.module_exit", "commands.node_audit")
+SEPARATOR = ":"
 
 
 def main() -> None:
@@ -129,8 +127,10 @@ def main() -> None:
         # It is too large for the node's log.
         "request": {"type": "str", "no_log": True},
     }, supports_check_mode=True)
+    code, _separator, request = module.params["request"].rpartition(SEPARATOR)
     try:
-        exit_with(module, lambda: {"response": pack(audit_node(AuditRequest(*unpack(module.params["request"]))))})
+        module_exit, audit = import_from(code, *PACKED_MODULES)
+        module_exit.exit_with(module, lambda: {"response": audit.respond(request)})
     finally:
         # Python would collect all objects when it exits.
         gc.freeze()

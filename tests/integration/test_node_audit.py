@@ -212,7 +212,7 @@ def test_calico_may_have_any_state_in_the_window(nft_node, apply):
 def test_a_healthy_node_compiles_no_code_for_writing_or_for_differences(nft_node, apply, mode):
     items = objects("10.244.1.5")
     apply(nft_node, items, mode=mode)
-    script = (f"import json, sys; import {node_audit.__name__} as module;"
+    script = (f"import json, sys; import {pack.__module__} as module;"
               "response = module.audit_node(module.AuditRequest(*module.unpack(sys.stdin.read())));"
               "print(json.dumps([response['differs'], list(sys.modules)]))")
     differs, names = json.loads(nft_node.exec(sys.executable, "-c", script, text=pack(request(items))))

@@ -122,6 +122,11 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         state=compress(capture(kernel, (PROXY_ANSWERS, LOCAL_SOURCES, FELIX_HEALTH))) if request.keep_state else b"")
 
 
+def respond(request: str) -> str:
+    """Return the packed ``AuditResponse`` to a packed ``AuditRequest``."""
+    return pack(audit_node(AuditRequest(*unpack(request))))
+
+
 def state_in(response: str) -> NodeState:
     """Return the state of the node in the packed response to ``STATE_REQUEST``. Raises ``ValueError``."""
     return CapturedState(decompress(unpack(response)["state"]))

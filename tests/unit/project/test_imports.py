@@ -10,6 +10,7 @@ from functools import cache
 from pathlib import Path
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.modules.node_audit import PACKED_MODULES
 
 _PLUGINS = Path(__file__).parents[3] / "plugins"
 _PACKAGE = "ansible_collections.metal.nodenet.plugins."
@@ -68,8 +69,8 @@ def test_a_program_that_writes_imports_everything_at_its_start(entry):
 
 
 def test_the_code_that_each_audit_compiles_is_limited():
-    # The second one is imported late, but by each audit of a running node.
-    names = (_imported_at_start("modules.node_audit")
-             | _imported_at_start("module_utils.netfilter.kernel.borrowed_tools"))
+    # The last one is imported late, but by each audit of a running node.
+    entries = (*PACKED_MODULES, "netfilter.kernel.borrowed_tools")
+    names = set().union(*(_imported_at_start(f"module_utils.{name}") for name in entries))
     size = sum(1 for name in names for _node in ast.walk(_tree(name)))
     assert size <= _MOST_SYNTAX_NODES

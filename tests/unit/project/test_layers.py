@@ -26,7 +26,7 @@ _LAYERS = (
     ("state_dir", "trace"),
     ("stored", "node_state"),
     ("netfilter",),
-    ("finding", "messages", "memo", "option_table", "files", "_zip_import"),
+    ("finding", "messages", "memo", "option_table", "files", "_zip_import", "packed_code"),
 )
 #: The only import that points up: the table of Felix's options names the fields that snapshots keep.
 _EXCEPTION = ("kept_fields", _INSIDE + "felix.options.PARAMETERS")

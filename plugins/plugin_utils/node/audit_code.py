@@ -1,0 +1,78 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Packs the code that the module ``node_audit`` runs on a node; see ``module_utils/packed_code.py``."""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterable, Iterator
+from pathlib import Path
+from typing import Any
+
+import ansible.constants as C
+from ansible_collections.metal.nodenet.plugins.module_utils import packed_code
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, pack
+from ansible_collections.metal.nodenet.plugins.modules.node_audit import PACKED_MODULES, SEPARATOR
+from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
+
+_FOLDER = Path(__file__).resolve().parents[2] / "module_utils"
+_STRING_OR_COMMENT = r"""(?s)(\"{3}(?:[^\\]|\\.)*?\"{3}|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')|#[^\n]*"""
+
+
+def audit_arguments(request: AuditRequest) -> dict[str, Any]:
+    """Return the arguments with which the module ``node_audit`` answers a request."""
+    code = once_per_run(C.DEFAULT_LOCAL_TMP, "code", (), lambda _name: packed_code.encode(sources_of(PACKED_MODULES)))
+    return {"request": code + SEPARATOR + pack(request)}
+
+
+def sources_of(names: Iterable[str]) -> dict[str, str]:
+    """Return the files of these modules and of all that they can import, by the path below ``module_utils``.
+
+    Comments and docstrings are left out. All other lines keep their numbers.
+    """
+    sources: dict[str, str] = {}
+    waiting, seen = set(names), {""}
+    while waiting:
+        name = waiting.pop()
+        seen.add(name)
+        stem = name.replace(".", "/")
+        for path in (f"{stem}.py", f"{stem}/__init__.py"):
+            if (_FOLDER / path).is_file():
+                source = (_FOLDER / path).read_text(encoding="utf-8")
+                statements = list(_statements(ast.parse(source)))
+                sources[path] = _without_comments(source, statements)
+                waiting |= {name.rpartition(".")[0], *_imports(statements)} - seen
+    return sources
+
+
+def _statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Yield a node and all nodes in it, except expressions. That is much quicker than ``ast.walk``."""
+    yield node
+    for child in ast.iter_child_nodes(node):
+        if not isinstance(child, ast.expr):
+            yield from _statements(child)
+
+
+def _imports(statements: Iterable[ast.AST]) -> Iterator[str]:
+    """Yield the imported names below ``module_utils``. Some are no modules, but their attributes."""
+    for statement in statements:
+        if isinstance(statement, ast.Import):
+            names = [alias.name for alias in statement.names]
+        elif isinstance(statement, ast.ImportFrom):
+            names = [f"{statement.module}", *(f"{statement.module}.{alias.name}" for alias in statement.names)]
+        else:
+            continue
+        prefix = f"{packed_code.PACKAGE}."
+        yield from (name.removeprefix(prefix) for name in names if name.startswith(prefix))
+
+
+def _without_comments(source: str, statements: Iterable[ast.AST]) -> str:
+    lines = source.split("\n")
+    for statement in statements:
+        if isinstance(statement, (ast.Module, ast.ClassDef, ast.FunctionDef)) and ast.get_docstring(statement, False):
+            docstring = statement.body[0]
+            span = slice(docstring.lineno - 1, docstring.end_lineno)
+            lines[span] = [" " * docstring.col_offset + '""', *[""] * (len(lines[span]) - 1)]
+    return re.sub(_STRING_OR_COMMENT, r"\1", "\n".join(lines))
