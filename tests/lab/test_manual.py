@@ -15,12 +15,17 @@ from support.playbooks import PlaybookRun
 pytestmark = pytest.mark.spoils_lab
 
 
-def run_page(lab, name):
-    """Run each command of a page in a shell, and yield its output."""
+def commands_of(lab, name):
+    """Run each command of a page in a shell, and yield the run."""
     blocks = (readme.TOP / "docs" / name).read_text(encoding="utf-8").split("```")[1::2]
     for line in (line for block in blocks if block.startswith("\nansible") for line in block.strip().splitlines()):
         done = lab.ctl.run("bash", "-c", line)
-        yield PlaybookRun(done.returncode, done.stdout, done.stderr).ok().stdout
+        yield PlaybookRun(done.returncode, done.stdout, done.stderr)
+
+
+def run_page(lab, name):
+    """Return the output of each command of a page. All must succeed."""
+    return [run.ok().stdout for run in commands_of(lab, name)]
 
 
 def test_the_installation_and_the_task_of_the_readme(lab):
@@ -39,6 +44,33 @@ def test_the_pages_on_audits(lab):
     assert all("3 nodes: 3 ok" in one for one in (whole, connected, merged, collected, saved))
     assert "1 node: 1 ok" in first
     assert "2 nodes: 2 ok" in second
+
+
+def test_the_export_of_the_page_on_saved_files(lab):
+    [export] = re.findall(r"(?m)^kubectl get .*", (readme.TOP / "docs/files.md").read_text(encoding="utf-8"))
+    lab.exec("ctl", "bash", "-c", export)
+    assert "3 nodes: 3 ok" in lab.playbook("verify", nodenet_cluster_file="cluster.json").ok().stdout
+
+
+def test_the_page_on_explain(lab):
+    lab.kubectl("create", "namespace", "shop")
+    lab.kubectl("-n", "shop", "run", "cart", "--image=none", '--overrides={"spec": {"nodeName": "node3"}}')
+    lab.kubectl("-n", "shop", "patch", "pod", "cart", "--subresource=status",
+                "-p", '{"status": {"podIP": "10.244.3.20"}}')
+    drop = ("FORWARD", "-d", "10.244.2.0/24", "-j", "DROP")
+    lab.exec("node2", "iptables", "-w", "-I", *drop)
+    [run] = commands_of(lab, "explain.md")
+    lab.exec("node2", "iptables", "-w", "-D", *drop)
+    lab.kubectl("-n", "shop", "delete", "pod", "cart", "--force")
+    run.failed("Not always. 33.3 % of the connections fail", "node2: requests are dropped (blocked)")
+
+
+def test_the_playbooks_of_the_page_on_nftables(lab):
+    readiness, verified, previewed, cleaned = commands_of(lab, "nftables.md")
+    readiness.failed("node_port_address")
+    assert "1 node: 1 ok" in verified.ok().stdout
+    assert not previewed.ok().changed()
+    assert not cleaned.ok().changed()
 
 
 def test_the_page_on_change_windows(lab):
