@@ -291,7 +291,7 @@ releases:
           so the same cluster had another checksum.
         - apply - fail on a node that has the desired rules only under the armed guard
           of another run. Before, it was reported as unchanged, and then rolled back.
-        - cluster inventory plugin - a value in ``compose`` that is no text, such
+        - cluster inventory plugin - a value in ``compose`` that is not a string, such
           as ``ansible_become`` with ``false``, was dropped silently. It now sets
           the variable.
         - connection_probe - the DNS query asks for the name of the server's own address.

@@ -7,7 +7,7 @@ DOCUMENTATION:
     - the metal.nodenet authors
   description:
     - Returns what a playbook needs to enforce a plan that M(metal.nodenet.plan_report) has written.
-    - Fails if the file is no plan, or if a newer release wrote it.
+    - Fails if the file is not a plan, or if a newer release wrote it.
   options:
     _input:
       description: The path of the file on the controller.
