@@ -13,11 +13,12 @@ import subprocess
 import sys
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.modules import commit_guard
+from ansible_collections.metal.nodenet.plugins.modules import calico_masq, commit_guard, kube_nat_chains
 from support.agent import Agent
 from support.fleet import Fleet, cluster
-from support.guarded import NEW, OLD, run
+from support.guarded import NEW, OLD, OTHER_MASQ, run
 from support.node import node
+from support.programs import running
 from support.waiting import wait_until
 
 
@@ -155,3 +156,32 @@ def test_apply_does_not_depend_on_the_strategy_or_the_stdout_callback(site):
     assert done.stderr.endswith("\n2 nodes: 1 rolled back, 1 not reached\n")
     assert "run_once" not in done.stderr
     assert ":KUBE-" not in node2.node.save("ipv4")
+
+
+@pytest.mark.slow
+def test_rollback_warns_about_a_kube_proxy_that_has_started_since(site):
+    fleet, node1, _node2 = site
+    first = window(node1, "first", OLD)
+    second = window(node1, "second", NEW)
+    with running("kube-proxy", node1.node, fleet.folder):
+        for options, rules in ((["--check"], second), ([], first)):
+            assert "kube-proxy is running on this node" in fleet.playbook("rollback", *options).ok().flat
+            assert node1.node.saves() == rules
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("program", "module", "arguments", "warns"), [
+    ("calico-node", calico_masq, OTHER_MASQ, True), ("calico-node", kube_nat_chains, NEW, False),
+    ("kube-proxy", calico_masq, OTHER_MASQ, False), ("k3s-agent", kube_nat_chains, {**NEW, "takeover": True}, False)],
+    ids=["Felix", "Felix beside service rules", "kube-proxy beside rules of Calico", "takeover"])
+@pytest.mark.parametrize("is_confirmed", [True, False])
+def test_a_rollback_warns_only_about_the_owner_of_its_rules(nft_agent, tmp_path, program, module, arguments, warns,
+                                                            is_confirmed):
+    nft_agent.armed(timeout=3000)
+    run(nft_agent, module, **arguments)
+    if is_confirmed:
+        nft_agent.guard("confirmed", "run-1")
+    with running(program, nft_agent.node, tmp_path):
+        result = nft_agent.guard("rolled_back", "run-1", undo_confirmed=True)
+    assert result["restored"]
+    assert (f"{program} is running" in str(result.get("warnings"))) == warns

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
+from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, history, rollback
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import (
     confirm,
@@ -23,9 +24,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import lo
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_agent import AgentOptions, install
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_to_completion
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
+    EMBEDDING_PROGRAMS,
+    FELIX_PROGRAMS,
+    PROXY_PROGRAMS,
+    describe,
+    running_programs,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.option_table import option
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import check_numbers
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, PENDING
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 Result = dict[str, Any]
@@ -33,6 +42,7 @@ Warn = Callable[[str], None]
 
 #: Limits of ``timeout`` in seconds. A module needs some seconds to read a large node.
 _MIN_TIMEOUT, _MAX_TIMEOUT = 5, 86400
+_SERVICE_MODULE = "kube_nat_chains"
 
 
 @dataclass(frozen=True)
@@ -102,7 +112,7 @@ def _confirm(options: GuardOptions, _warn: Warn) -> Result:
         return {"changed": True, "guard": current.as_result(state_dir)}
 
 
-def _roll_back(options: GuardOptions, _warn: Warn) -> Result:
+def _roll_back(options: GuardOptions, warn: Warn) -> Result:
     """Undo the run that is armed, or the last confirmed one."""
     state_dir = options.directory
     with _lock(options):
@@ -118,6 +128,9 @@ def _roll_back(options: GuardOptions, _warn: Warn) -> Result:
         else:
             steps, configurations = rollback.plan_previous(state_dir, options.lock_timeout)
             restored = [*describe_steps(steps), *rollback.describe_configurations(configurations)]
+        # A run that rolls itself back has just looked for other programs.
+        if any(steps) and (options.undo_confirmed or not options.run):
+            _warn_about_owners(options, guard.WRITTEN if current else guard.PREVIOUS_WRITTEN, warn)
         result: Result = {"changed": bool(restored or current), "restored": restored,
                           "guard": current.as_result(state_dir) if current else None,
                           "diff": diff_steps(steps, options.diff_limit)}
@@ -132,6 +145,31 @@ def _roll_back(options: GuardOptions, _warn: Warn) -> Result:
                 # The other families may have been restored.
                 raise ReconcileError(str(error), {"changed": bool(restored), "messages": messages}) from None
         return {**result, "messages": messages}
+
+
+def _warn_about_owners(options: GuardOptions, written: tuple[str, str], warn: Warn) -> None:
+    """Warn if kube-proxy or Felix manages the rules that a rollback restores. ``written``: the file of the modules."""
+    modules = set(guard.read_modules(options.directory, written))
+    names = [*FELIX_PROGRAMS] if modules - {_SERVICE_MODULE} else []
+    if _SERVICE_MODULE in modules:
+        # k3s also runs while its proxy is switched off.
+        ignored = EMBEDDING_PROGRAMS if _has_taken_over(options) else ()
+        names += [name for name in PROXY_PROGRAMS if name not in ignored]
+    programs = running_programs(names)
+    if programs:
+        warn(f"{describe(programs)}. The rollback replaces rules of that program with old ones, which can stay until "
+             "it writes all its rules again. Restart it after the rollback.")
+
+
+def _has_taken_over(options: GuardOptions) -> bool:
+    """Return whether the service rules were last written with ``takeover``."""
+    for folder in (PENDING, APPLIED):
+        # A damaged file must not stop a rollback.
+        with contextlib.suppress(StateError):
+            configuration = last_applied.read(options.directory, folder, _SERVICE_MODULE)
+            if configuration and configuration.params:
+                return bool(configuration.params.get("takeover"))
+    return False
 
 
 def _gather(options: GuardOptions, _warn: Warn) -> Result:
