@@ -20,6 +20,13 @@
       vars:
         fleet_options: "{{ fleet_check_options }}"
 
+    - name: Look for the service of the role follow, which ignores nodenet_select
+      metal.nodenet.commit_guard:
+        state: gathered
+        state_dir: "{{ fleet_state_dir }}"
+      register: fleet_follow
+      when: nodenet_select | default(none) is truthy
+
     - name: Check the changes
       metal.nodenet.change_step:
         step: decide

@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.enforce impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import ignored_pattern
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import probe_steps
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import read_context
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import IGNORED_BY_FOLLOW
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import NEWER_PYTHON, run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError, read_results
@@ -135,6 +136,8 @@ class ActionModule(ActionBase):
         problem = plan and plan.node_problem(self._value("inventory_hostname"), results)
         if problem:
             return {"failed": True, "refused": True, "msg": problem}
+        if (self._variables.raw.get("fleet_follow") or {}).get("status", {}).get("follow"):
+            Display().warning(IGNORED_BY_FOLLOW)
         writes = any(one.get("changed") for one in results.values())
         if writes and self._has_guard():
             try:

@@ -20,6 +20,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats impor
 from ansible_collections.metal.nodenet.plugins.modules.follow_configuration import DOCUMENTATION
 from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.rights import write_rights
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import IGNORED_BY_FOLLOW
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
 
 #: File names on the node, by key of the filter api_access.
 _FILES = {"ca": "ca.crt", "token": "token", "certificate": "client.crt", "key": "client.key"}
@@ -46,6 +48,9 @@ class ActionModule(ActionBase):
         access = api_access(options["kubeconfig"], options["context"], options["token"])
         content = configuration(options, access)
         _check(content)
+        variables = Variables.of_task(self, task_vars)
+        if variables.is_defined("nodenet_select") and variables.get("nodenet_select"):
+            display.warning(IGNORED_BY_FOLLOW)
         if options["check_credentials"]:
             _warn_about_rights(access, "follow_token" if options["token"] else options["kubeconfig"])
         return {"changed": False, "configuration": content, "files": _FILES}

@@ -13,10 +13,14 @@ import pytest
 from support.agent import Agent
 from support.builders import endpoint_slice, kubernetes_node, service
 from support.cluster_api import TOKEN, cluster_api, create_certificates
-from support.follower import apply_cluster, follower
+from support.fleet import Fleet
+from support.follower import apply_cluster, followed_cluster, follower
 from support.playbooks import PlaybookRun, run_plays
 
 pytestmark = pytest.mark.slow
+
+SELECT = {"Service": "metadata.name != 'left-out'"}
+IGNORES_SELECT = "nodenet_select has no effect on the service of the role follow"
 
 
 def run_role(agent: Agent, folder: Path, verbosity: str = "-vvv", **variables: Any) -> PlaybookRun:
@@ -34,6 +38,7 @@ def test_without_systemd_the_suggested_command_works(nft_agent: Agent, tmp_path:
         api.put(*objects, endpoint_slice("10.244.9.9"))
         run = run_role(nft_agent, tmp_path).failed(f"--state-dir {nft_agent.folder} follow")
         assert TOKEN not in run.text
+        assert IGNORES_SELECT not in run.flat
         with follower(nft_agent) as program:
             program.wait_for_log("default/web:http")
 
@@ -50,3 +55,23 @@ def test_invalid_options_are_refused_first(nft_agent: Agent, tmp_path: Path, var
     run = run_role(nft_agent, tmp_path, "-vv", **variables).failed(message)
     assert "hidden" not in run.text
     assert not nft_agent.folder.exists()
+
+
+def test_the_role_warns_about_nodenet_select(nft_agent: Agent, tmp_path: Path) -> None:
+    create_certificates(tmp_path / "pki")
+    assert IGNORES_SELECT in run_role(nft_agent, tmp_path, "-v", follow_service_manager="none",
+                                      nodenet_select=SELECT).ok().flat
+
+
+def test_apply_warns_about_nodenet_select_only_while_the_service_runs(nft_agent: Agent, tmp_path: Path) -> None:
+    objects = [kubernetes_node("node-1"), service(), endpoint_slice("10.244.1.5"),
+               service("left-out", clusterIP="10.96.0.77")]
+    fleet = Fleet(tmp_path, {"node-1": nft_agent.node}, nodenet_cluster_file="cluster.json", node_name="node-1",
+                  node_prerequisites=False, persistence_units="never", nodenet_select=SELECT)
+    with followed_cluster(nft_agent, objects):
+        assert IGNORES_SELECT not in fleet.playbook("apply", node_state_dir=str(nft_agent.folder)).ok().flat
+        assert "left-out" not in nft_agent.node.save("ipv4")
+        with follower(nft_agent) as program:
+            program.wait(lambda: "left-out" in nft_agent.node.save("ipv4"))
+            program.wait_for_update()
+            assert IGNORES_SELECT in fleet.playbook("apply", "--check", node_state_dir=str(nft_agent.folder)).ok().flat

@@ -13,6 +13,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields 
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
 from ansible_collections.metal.nodenet.plugins.plugin_utils.libraries import controller_package
 
+#: Nodes have no JMESPath.
+IGNORED_BY_FOLLOW = ("nodenet_select has no effect on the service of the role follow, which also writes rules for the "
+                     "objects that you have left out. To leave out a Service on all nodes, give it the label "
+                     "service.kubernetes.io/service-proxy-name")
+
 
 def select(items: list[Any], expressions: Mapping[str, str]) -> list[Any]:
     """Return the objects for which the expression of their kind is true, and all objects of kinds without expression.
