@@ -27,6 +27,16 @@
 - name: Close the connection, so that the next task proves that new connections work
   ansible.builtin.meta: reset_connection
 
+- name: Set route_localnet if the new rules need it
+  ansible.builtin.include_role:
+    name: metal.nodenet.node
+    tasks_from: route_localnet
+    apply:
+      ignore_unreachable: true
+  when:
+    - node_prerequisites | default(true) | bool
+    - node_state | default('present') == 'present'
+
 - name: Run the probes
   ansible.builtin.include_tasks:
     file: probe_{{ fleet_probe.kind }}.yml

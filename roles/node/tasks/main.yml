@@ -11,6 +11,12 @@
 - name: Apply rules and sets
   ansible.builtin.include_tasks: modules.yml
 
+- name: Set route_localnet if the new rules need it
+  ansible.builtin.include_tasks: route_localnet.yml
+  when:
+    - node_prerequisites | bool
+    - node_state == 'present'
+
 - name: Enable restoring after reboots and flushes
   ansible.builtin.include_tasks: persistence.yml
   when:

@@ -47,7 +47,8 @@ argument_specs:
         default: true
       prerequisites_ipv6_forwarding:
         description:
-          - Set C(net.ipv6.conf.all.forwarding) to 1, if the node has IPv6.
+          - Set C(net.ipv6.conf.all.forwarding) to 1, if the node has IPv6. Interfaces on which the kernel has routes
+            from router advertisements first get C(accept_ra=2), so that they keep them.
         type: bool
         default: true
       prerequisites_bridge_nf_call:
@@ -59,7 +60,7 @@ argument_specs:
         description:
           - Whether to set C(net.ipv4.conf.all.route_localnet) to 1. Node ports need it to accept connections to
             loopback addresses. V(auto) sets it if kube-proxy would, with the version and options in the following
-            variables.
+            variables, unless the node has service rules without node ports on localhost.
         type: str
         choices: [auto, always, never]
         default: auto
@@ -79,9 +80,9 @@ argument_specs:
       prerequisites_localhost_nodeports:
         description:
           - The value of the option C(localhost_nodeports) of M(metal.nodenet.kube_nat_chains), for
-            O(prerequisites_route_localnet=auto). This role does not detect it. Set V(false) if kube-proxy runs with
-            C(--iptables-localhost-nodeports=false). Otherwise other hosts on the node's network can reach its loopback
-            addresses.
+            O(prerequisites_route_localnet=auto). Set V(false) if the node has no service rules yet, and kube-proxy
+            will run with C(--iptables-localhost-nodeports=false). Otherwise other hosts on the node's network can reach
+            its loopback addresses.
         type: bool
         default: true
       prerequisites_sysctl_file: &prerequisites_sysctl_file
