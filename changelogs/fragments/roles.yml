@@ -1,9 +1,4 @@
 ---
-breaking_changes:
-  - >-
-    ``prepare`` - on a node without service rules, it leaves the sysctl ``route_localnet`` to ``apply`` or the role
-    ``node``, which know the rules. If you run neither with their prerequisites and need node ports on ``127.0.0.1``,
-    give ``node_prerequisites: false`` to ``prepare``, too, or set ``prerequisites_route_localnet: always``.
 bugfixes:
   - >-
     prerequisites role, node role, ``prepare`` and ``apply`` - a node keeps the IPv6 routes that its kernel has from
@@ -12,8 +7,8 @@ bugfixes:
     route, set ``accept_ra=2`` on that interface, wait for the route, and run ``prepare``.
   - >-
     prerequisites role, node role, ``prepare`` and ``apply`` - they no longer set ``route_localnet`` if the node's
-    service rules have no node ports on localhost, also if the mode or that option is only detected. They never switch
-    it off.
+    service rules have no node ports on localhost, also if the mode or that option is only detected. On a node without
+    service rules, ``prepare`` and the prerequisites role still decide by the variables. Nothing switches it off.
   - >-
     follow role and ``apply`` - they warn that the service of the role ``follow`` ignores ``nodenet_select``.
   - >-

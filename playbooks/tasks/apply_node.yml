@@ -6,6 +6,9 @@
       ansible.builtin.include_role:
         name: metal.nodenet.node
         tasks_from: prerequisites
+      vars:
+        # change_node.yml sets route_localnet after the rules are written.
+        fleet_rules_follow: true
       when:
         - node_prerequisites | default(true) | bool
         - node_state | default('present') == 'present'

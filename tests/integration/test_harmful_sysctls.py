@@ -102,7 +102,8 @@ def test_accept_ra_stays_without_ipv6_forwarding(fleet):
     node = fleet.nodes["node1"]
     add_link(node, UPLINK, 1)
     learn_route(node, UPLINK)
-    assert not fleet.playbook("prepare", prerequisites_ipv6_forwarding=False).ok().changed()
+    done = fleet.playbook("prepare", prerequisites_ipv6_forwarding=False, prerequisites_route_localnet="never")
+    assert not done.ok().changed()
     assert (sysctl(node, accept_ra(UPLINK)), has_route(node, UPLINK)) == ("1", True)
 
 
@@ -145,8 +146,6 @@ def write_cluster(fleet, configuration):
     ("mode: iptables", "1"), ("mode: nftables", "0"), ("iptables:\n  localhostNodePorts: false", "0")])
 def test_a_change_window_sets_route_localnet_only_with_the_rule_that_shields_it(fleet, configuration, expected):
     node, path = fleet.nodes["node1"], write_cluster(fleet, configuration)
-    fleet.playbook("prepare").ok()
-    assert sysctl(node, LOCALNET) == "0"
     fleet.playbook("apply", nodenet_cluster_file=path, nodenet_probes=[
         {"name": "set before the probes", "retries": 0,
          "command": ["grep", "-qx", expected, "/proc/sys/net/ipv4/conf/all/route_localnet"]}]).ok()
@@ -181,8 +180,8 @@ def test_a_node_that_is_lost_before_route_localnet_is_reported_as_unconfirmed(fl
     assert sysctl(node, LOCALNET) == "0"
 
 
-def test_prepare_sets_route_localnet_if_apply_will_not(fleet):
-    fleet.playbook("prepare", node_prerequisites=False).ok()
+def test_prepare_sets_route_localnet_for_the_modules_in_a_play_of_the_user(fleet):
+    fleet.playbook("prepare").ok()
     assert sysctl(fleet.nodes["node1"], LOCALNET) == "1"
 
 

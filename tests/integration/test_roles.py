@@ -78,7 +78,7 @@ def test_the_role_node_sets_route_localnet_only_in_iptables_mode(fleet: Fleet, m
     """The rules of nftables mode do not keep other hosts away from the node's loopback addresses."""
     node = fleet.nodes["node-1"]
     node.exec("sysctl", "-q", "-w", f"{LOCALNET}=0")
-    fleet.role("node", tasks_from="prerequisites", **DISABLED, kube_nat_mode=mode, node_prerequisites=False).ok()
+    fleet.role("node", tasks_from="prerequisites", **DISABLED, kube_nat_mode=mode).ok()
     assert sysctl(node, LOCALNET) == expected
 
 

@@ -4,6 +4,9 @@
 
 - name: Install packages, load the kernel module and set sysctls
   ansible.builtin.include_tasks: prerequisites.yml
+  vars:
+    # route_localnet.yml runs after the rules are written.
+    fleet_rules_follow: true
   when:
     - node_prerequisites | bool
     - node_state == 'present'

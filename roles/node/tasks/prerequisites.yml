@@ -4,6 +4,3 @@
     name: metal.nodenet.prerequisites
     defaults_from: node
     public: false
-  vars:
-    # route_localnet.yml runs after the rules are written, in this run or in the apply that follows prepare.
-    fleet_rules_follow: "{{ node_prerequisites }}"
