@@ -244,6 +244,9 @@ releases:
           as the role passes it to the module.
         - An audit reports that the iptables table with kube-proxy's rules is switched
           off (``flags dormant``).
+        - Audits and ``explain`` no longer leave out a pod only because it has the
+          label ``nodenet.metal/run``. They leave out only the pods that ``nodenet_access``
+          creates.
         - Audits, ``collect``, ``explain`` and ``packet_trace`` work on nodes that
           have native rules of nftables in the tables of iptables, as Tailscale and
           some firewalls write them. A healthy node is ``ok``, and a native rule that
@@ -254,13 +257,27 @@ releases:
         - If the input has no ServiceCIDR, an audit in nftables mode says that it
           has not compared the rule for unused cluster IPs (note ``service-cidrs-unknown``).
           Add ``servicecidrs`` to the export.
+        - In nftables mode, the node agent, ``follow`` and ``kube_nat_chains`` now
+          restore two more things after a reboot or a flush. These are the rules that
+          reject node ports on localhost, and the rule that drops traffic to unused
+          cluster IPs if the input has no ServiceCIDR objects. Run ``apply`` once,
+          so that each node stores what it needs for that.
         - Like kubectl, the controller repeats a request up to 10 times if the API
           server answers 429 with ``Retry-After``, and does not use ``HTTPS_PROXY``
           for a server on a loopback address.
+        - Native nft rules are evaluated in a support bundle that has one file for
+          each table of iptables.
         - On a node with Felix's policy chains, the effects of a plan took minutes,
           and the time grew with each pair of pods. They now take seconds.
+        - Removal and rollback no longer fail if a native nft rule in a built-in chain,
+          or its verdict map, leads to a chain such as ``KUBE-SERVICES``. The rule
+          stays, and the chain is emptied with a warning. A native jump without conditions
+          and without a counter is no longer deleted.
         - Shares of connections from the node itself no longer add up to more than
           100 % if a rule in OUTPUT names an interface.
+        - The Calico modules can be removed while a foreign rule leads to a shared
+          chain of iptables, such as ``cali-POSTROUTING``. The chain is emptied with
+          a warning.
         - The Molecule scenarios run in the installed collection, where they matched
           no host and succeeded. A scenario now fails if it lacks a step, a playbook,
           a host or a check. They no longer need the collection ``containers.podman``.
@@ -281,19 +298,27 @@ releases:
           if that of the inner role is null, as the manual says and as audits do.
         - The service that follows the cluster also reads ServiceCIDRs from the API
           version ``v1beta1``, as snapshots do.
+        - The state directory on a node gets the mode 0700 also if a plan creates
+          it. Before, it got the mode of root's umask. With the umask 002, all later
+          runs refused it. Its subdirectories and files were always private.
         - With a saved ``ip addr``, rules for the interface of a VPN are no longer
           blamed for traffic between local pods.
         - '``nodenet_hosts`` in ``group_vars`` or ``host_vars`` was ignored without
           a message, and the playbook ran on all hosts. Now a playbook that changes
           nodes fails before it changes one, and a playbook that only reads warns.'
+        - '``rollback`` and commit_guard - they warn if kube-proxy or Felix now manages
+          the rules that they restore. A rollback by the guard is unchanged.'
         - apply - accepts a plan that was made with another version of Python on the
           controller. Python 3.13 writes another header into the compressed snapshot,
           so the same cluster had another checksum.
         - apply - fail on a node that has the desired rules only under the armed guard
           of another run. Before, it was reported as unchanged, and then rolled back.
-        - cluster inventory plugin - a value in ``compose`` that is not a string, such
-          as ``ansible_become`` with ``false``, was dropped silently. It now sets
-          the variable.
+        - cluster inventory plugin - a value in ``compose`` that is not a string,
+          such as ``ansible_become`` with ``false``, was dropped silently. It now
+          sets the variable.
+        - cluster inventory plugin - with ansible-core 2.18, the results of ``compose``
+          and the keys of ``keyed_groups`` keep their types. A key such as ``nodenet_node.conditions.Ready``
+          no longer makes the inventory fail.
         - connection_probe - the DNS query asks for the name of the server's own address.
           The cluster's DNS passed the earlier query on to other servers, so it could
           look dead in a cluster without access to them.
@@ -316,6 +341,8 @@ releases:
           them again when kube-proxy has ended. Before, a ``healthCheckNodePort``
           stayed closed after the return to kube-proxy until a Service changed. The
           documented steps now remove the node selector.
+        - follow role and ``apply`` - they warn that the service of the role ``follow``
+          ignores ``nodenet_select``.
         - follow, the healer and the restore after a reboot keep writing to the iptables
           backend of the last apply, and warn, if the other backend has ``KUBE-``
           or ``cali-`` chains. Modules accept such chains if they are empty and unused.
@@ -333,6 +360,12 @@ releases:
           has the node's address by default.
         - kube_nat_chains - no warning about ``nodeport_addresses`` if the ConfigMap
           has ``primary`` together with other values.
+        - 'node role, ``prepare`` and ``apply`` - with ``kube_nat_mode: nftables``,
+          they no longer set the sysctl ``net.ipv4.conf.all.route_localnet``. That
+          mode does not need it, and has no rule that keeps other hosts away from
+          the node''s loopback addresses. A node that already has the sysctl keeps
+          it: remove its line from ``/etc/sysctl.d/90-nodenet.conf``, and set it to
+          0.'
         - plan - control characters and Markdown in comments and in the names of chains,
           objects and hosts stay text in ``plan.md``. Control characters are also
           escaped in the error messages of modules.
@@ -345,6 +378,17 @@ releases:
           could succeed without doing anything.
         - playbooks - print tables to standard error if the stdout callback is not
           one for people, so that the output of ``ansible.posix.json`` is valid JSON.
+        - prerequisites role, node role, ``prepare`` and ``apply`` - a node keeps
+          the IPv6 routes that its kernel has from router advertisements. Before they
+          switch on IPv6 forwarding, they set ``accept_ra=2`` on the interfaces with
+          such routes, now and at boot. They refuse a node on which ifupdown would
+          undo that. If a node has already lost its route, set ``accept_ra=2`` on
+          that interface, wait for the route, and run ``prepare``.
+        - prerequisites role, node role, ``prepare`` and ``apply`` - they no longer
+          set ``route_localnet`` if the node's service rules have no node ports on
+          localhost, also if the mode or that option is only detected. On a node without
+          service rules, ``prepare`` and the prerequisites role still decide by the
+          variables. Nothing switches it off.
         - rollback - undo one run, by default the newest on any node, and only on
           the nodes that it has changed. Before, each node undid its own last change.
           After a window that had stopped halfway, the nodes that it had not reached
@@ -509,6 +553,8 @@ releases:
           name input on which Felix 3.32.1 crashes in its nftables dataplane.
         - node_agent - the return value ``python`` is the path of an interpreter that
           can run the agent.
+        - node_audit - an audit and ``explain`` send about half as much code to each
+          node, which saves time on the controller.
         - plan - fails if a node would change and ``nodenet_fail_on`` has the new
           entry ``changes``. A list without it concerns only audits, as before.
         - "plan - table, page and Markdown begin with a switch of the mode or the\
@@ -529,6 +575,8 @@ releases:
           verdict of each part. ``verify.json`` has them as ``parts``.
         - verify - nodes share a line of the table if their messages differ only by
           their name, a process id or a path.
+        - verify - the advice for rules that differ, and that of the finding ``other-option``,
+          is worded more clearly. The codes are the same.
         - verify - the new finding ``dns-cache`` reports a node-local DNS cache that
           does not listen, or that a firewall keeps from the pods.
         - verify - with ``nodenet_connect``, an existing pod of each node connects
@@ -592,18 +640,25 @@ releases:
       - links-and-saved-routes.yml
       - lost-requests.yml
       - molecule-for-users.yml
+      - native-jumps.yml
       - native-rules.yml
       - newer-versions.yml
       - older-runtimes.yml
       - one-judge.yml
+      - packed-code.yml
+      - plain-fixes.yml
       - platforms.yml
       - pod-access.yml
       - pod-network.yml
       - policies.yml
       - reports-of-plans-and-audits.yml
+      - roles.yml
       - settings.yml
       - silent-watch.yml
+      - state-directory-mode.yml
       - traffic-effects-beside-felix.yml
       - window-rollback.yml
       - workloads.yml
+      - write.yml
+      - writers.yml
     release_date: '2026-12-26'
