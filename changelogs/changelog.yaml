@@ -267,6 +267,9 @@ releases:
           for a server on a loopback address.
         - Native nft rules are evaluated in a support bundle that has one file for
           each table of iptables.
+        - On a node whose rules change during a read, ``iptables-save`` 1.8.9 can
+          report incompatible base chains that do not exist. The collection now checks
+          that with the kernel, and uses the complete output.
         - On a node with Felix's policy chains, the effects of a plan took minutes,
           and the time grew with each pair of pods. They now take seconds.
         - Removal and rollback no longer fail if a native nft rule in a built-in chain,
@@ -634,6 +637,7 @@ releases:
       - connect.yml
       - diff-options.yml
       - explain-destinations.yml
+      - false-notice.yml
       - follow-beside-other-programs.yml
       - gzip.yml
       - input-of-the-cluster.yml

@@ -12,12 +12,13 @@ from pathlib import Path
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.audit import Read, audit
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import Changes
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE_REQUEST, pack, state_in
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_state
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputFile
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import COLLECTED_NODE
-from ansible_collections.metal.nodenet.plugins.modules import calico_masq
+from ansible_collections.metal.nodenet.plugins.modules import calico_masq, node_audit
 from support.audits import audit_live, audit_request, audit_saved
 from support.calico import MASQ
 from support.connections import LONG, SHORT
@@ -306,3 +307,28 @@ def test_no_rule_of_iptables_counts_as_native(nft_node):
     for family in ("ipv4", "ipv6"):
         dump = state.dumps(family)["nft"]
         assert len(dump.tables["raw"].chains["own"]) > len(rules) and not dump.native_tables, dump.text
+
+
+@pytest.mark.parametrize(("chain", "is_native"), [
+    ("", False), ("late { type filter hook forward priority 0; }", True),
+    ("OUTPUT { type filter hook output priority 9; }", True), ("OUTPUT { type filter hook input priority 0; }", True)])
+def test_a_false_notice_about_base_chains_causes_no_further_read(nft_node, shims, chain, is_native):
+    """iptables-save 1.8.9 prints it if another program has written during the read. A test cannot time that."""
+    chains = {"raw": ("PREROUTING", "OUTPUT"), "security": ("INPUT", "FORWARD", "OUTPUT"), "filter": ("FORWARD",),
+              "nat": ("PREROUTING", "INPUT", "OUTPUT", "POSTROUTING"),
+              "mangle": ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")}
+    nft_node.exec("nft", "flush ruleset")
+    nft_node.load("ipv4", "".join(f"*{table}\n" + "".join(f"-A {name} -j ACCEPT\n" for name in names) + "COMMIT\n"
+                                  for table, names in chains.items()))
+    if chain:
+        nft_node.exec("nft", f"add chain ip filter {chain}")
+    notices = "".join(f"# Table `{table}' contains incompatible base-chains, use 'nft' tool to list them.\n"
+                      for table in chains if table != "filter" or not chain)
+    (shims.folder / "notices").write_text(notices)
+    for tool in ("iptables-save", "iptables-nft-save"):
+        shims.add(tool, 'echo "save $*" >> $HERE/calls; [ $# != 0 ] || cat $HERE/notices; exec "$REAL" "$@"')
+    response = nft_node.run_module(node_audit, {"request": pack(STATE_REQUEST)}, environment=shims.environment)
+    dump = state_in(response["response"]).dumps("ipv4")["nft"]
+    assert dump.native_tables == ({"filter"} if is_native else set())
+    assert is_native or not dump.notices
+    assert any("-t" in call.split() for call in shims.log("calls")) == is_native

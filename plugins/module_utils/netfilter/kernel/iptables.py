@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nat
     CHAIN_PREFIXES,
     chain_policies,
     has_chain,
+    has_native_base_chain,
     has_native_rule,
     native_chains,
 )
@@ -37,6 +38,7 @@ BACKENDS = (NFT, LEGACY)
 
 _LOCK_FILE = "/run/xtables.lock"
 _ERROR_LINE = re.compile(r"line:? (\d+)")
+_BASE_CHAINS_NOTICE = re.compile(r"Table `(\w+)' contains incompatible base-chains")
 _INCOMPATIBLE = re.compile(r"[Tt]able `?(\w+)'? is incompatible")
 #: Errors of the nft commands for a chain that they cannot show. Version 1.8.9 also calls a missing chain incompatible.
 _NOT_SHOWN = re.compile("is incompatible|Parsing nftables rule failed|No chain")
@@ -117,7 +119,22 @@ class Iptables:
                 return None
             raise
         dump = Dump(result.stdout, (line.lstrip("# ") for line in result.stderr.splitlines() if line.strip()))
+        if self.backend == NFT:
+            dump = self._without_false_notices(dump)
         return None if can_read_chains and dump.native_tables else dump
+
+    def _without_false_notices(self, dump: Dump) -> Dump:
+        """Remove the notices about native base chains that the kernel does not have.
+
+        ``iptables-save`` 1.8.9 starts again if another program writes during its read. It can then print this notice
+        together with a complete table. Reading that table chain by chain would be slow, and not atomic.
+        """
+        for notice in dump.notices:
+            match = _BASE_CHAINS_NOTICE.match(notice)
+            if match and not has_native_base_chain(self.family, match[1]):
+                others = [text for text in dump.notices if text != notice]
+                dump = Dump(dump.text.replace(f"# {notice}\n", "", 1), others)
+        return dump
 
     def _save_by_table(self) -> Dump:
         return Dump.joined([self._save_shown("-t", table) or self._save_by_chain(table)

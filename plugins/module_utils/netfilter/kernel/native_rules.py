@@ -30,7 +30,12 @@ is_placeholder = re.compile(r"-m nft (?:--chains \S+ )?--handle \d+ -j \S+$").se
 
 # Constants of linux/netfilter/nf_tables.h.
 _GET_CHAIN, _GET_RULE, _GET_SET = 0xA04, 0xA07, 0xA0A
-_CHAIN_NAME, _CHAIN_POLICY = 3, 5
+_CHAIN_NAME, _CHAIN_HOOK, _CHAIN_POLICY, _CHAIN_TYPE = 3, 4, 5, 7
+_HOOK_NUMBER, _HOOK_PRIORITY = 1, 2
+#: Type and priority of the built-in chains, by table, or by table and chain. The hook is the position in ``BUILT_IN``.
+_BASE_CHAINS = {"raw": ("filter", -300), "mangle": ("filter", -150), "mangle OUTPUT": ("route", -150),
+                "nat": ("nat", -100), "nat INPUT": ("nat", 100), "nat POSTROUTING": ("nat", 100),
+                "filter": ("filter", 0), "security": ("filter", 150)}
 RULE_CHAIN, RULE_HANDLE, _RULE_EXPRESSIONS = 2, 3, 4
 #: What iptables compares without an extension, by key of ``meta``.
 _META = {3: "mark", 6: "iifname", 7: "oifname", 16: "protocol"}
@@ -65,6 +70,18 @@ def has_placeholder(rules: Iterable[str]) -> bool:
 def chain_policies(family: str, table: str) -> dict[str, str]:
     """Return the chains of a table with their policies, ``-`` for none. Raises ``NetfilterError``."""
     return {text_of(chain[_CHAIN_NAME]): _policy(chain) for chain in table_objects(family, table, _GET_CHAIN)}
+
+
+def has_native_base_chain(family: str, table: str) -> bool:
+    """Return whether a table has a base chain that iptables would not create. Raises ``NetfilterError``."""
+    for chain in table_objects(family, table, _GET_CHAIN):
+        if _CHAIN_HOOK in chain:
+            name, hook = text_of(chain[_CHAIN_NAME]), dict(attributes(chain[_CHAIN_HOOK]))
+            kind = text_of(chain[_CHAIN_TYPE]), int.from_bytes(hook[_HOOK_PRIORITY], "big", signed=True)
+            if name not in BUILT_IN or BUILT_IN.index(name) != number_of(hook, _HOOK_NUMBER) or (
+                    kind != _BASE_CHAINS.get(f"{table} {name}", _BASE_CHAINS.get(table))):
+                return True
+    return False
 
 
 def read_rules(family: str, table: str, chain: str) -> list[dict[int, bytes]]:
