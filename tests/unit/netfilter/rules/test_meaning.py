@@ -187,7 +187,7 @@ def test_f018_random_rules_are_the_same_only_if_their_parts_are_equal(
     pick = Random(seed)
     assert same_rule(spelled(one, pick), spelled(one, pick), IPV4)
     # Copy some parts of the first rule to the other, so that most pairs differ in one part only.
-    for name in data.draw(st.sets(st.sampled_from(sorted({*one, *other}))), "copied parts"):
+    for name in data.draw(st.sets(st.sampled_from(sorted({*one, *other}))), label="copied parts"):
         other.pop(name, None)
         if name in one:
             other[name] = one[name]
@@ -203,7 +203,7 @@ def test_f018_random_rules_are_the_same_only_if_their_parts_are_equal(
 def test_an_unordered_chain_is_the_same_in_any_order_and_spelling(
         chain: list[Rule], seed: int, data: st.DataObject) -> None:
     pick = Random(seed)
-    tail = data.draw(st.integers(0, len(chain)), "tail")
+    tail = data.draw(st.integers(0, len(chain)), label="tail")
     desired = Chain("X", [spelled(rule, pick) for rule in chain], ordered=False, tail=tail)
     body = data.draw(st.permutations(chain[:len(chain) - tail]))
     end = data.draw(st.permutations(chain[len(chain) - tail:]))
@@ -211,5 +211,5 @@ def test_an_unordered_chain_is_the_same_in_any_order_and_spelling(
     assert same_chain(current, desired, IPV4)
     assert same_chain(current, desired._replace(ordered=True), IPV4) == ([*body, *end] == chain)
     if chain:
-        missing = data.draw(st.integers(0, len(chain) - 1), "missing rule")
+        missing = data.draw(st.integers(0, len(chain) - 1), label="missing rule")
         assert not same_chain([*current[:missing], *current[missing + 1:]], desired, IPV4)
