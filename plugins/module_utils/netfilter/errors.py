@@ -60,6 +60,17 @@ class LockError(ToolError):
     """Another program held the xtables lock for longer than ``lock_timeout``."""
 
 
+class ToolTimeoutError(ToolError):
+    """A command was killed because it did not finish. What it was to write may or may not be in the kernel.
+
+    ``is_idle`` is True if it did nothing, and False if it reached the limit for its whole run.
+    """
+
+    def __init__(self, message: str, argv: Sequence[str], is_idle: bool = False) -> None:
+        super().__init__(message, argv)
+        self.is_idle = is_idle
+
+
 class FlowError(NetfilterError):
     """The kernel's connection tracking table could not be read or changed."""
 

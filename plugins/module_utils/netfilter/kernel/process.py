@@ -14,9 +14,10 @@ import subprocess
 import tempfile
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from typing import IO, NoReturn
+from typing import IO, Any, NoReturn
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_limit import RunningTool, work_limit
 
 #: Directories to search after ``PATH``, which often has no sbin for unprivileged users.
 _SBIN = "/usr/local/sbin:/usr/sbin:/sbin:/usr/local/bin:/usr/bin:/bin"
@@ -31,8 +32,8 @@ _inherited: list[int] = []
 class BorrowedTool(str):
     """The path of a command as another process sees it; see ``tool_sources.py``."""
 
-    #: Calls its argument with the further arguments of ``subprocess.run`` that this command needs.
-    launch: Callable[[Callable[..., subprocess.CompletedProcess[str]]], subprocess.CompletedProcess[str]]
+    #: Calls its argument with the further arguments of ``subprocess.Popen`` that this command needs.
+    launch: Callable[[Callable[..., subprocess.Popen[Any]]], subprocess.Popen[Any]]
 
 
 @contextlib.contextmanager
@@ -53,16 +54,25 @@ def find_tool(name: str) -> str | None:
     return shutil.which(name, path=search_path())
 
 
-def run_tool(argv: Sequence[str], text: str | None = None) -> subprocess.CompletedProcess[str]:
-    """Run a command with ``text`` as its standard input. Raises ``ToolError`` if it fails."""
+def run_tool(argv: Sequence[str], text: str | None = None,
+             limit: float | None = None) -> subprocess.CompletedProcess[str]:
+    """Run a command with ``text`` as its standard input. Raises ``ToolError`` if it fails.
+
+    If it hangs, or still runs after ``limit`` seconds, it is killed with its children, and the error is a
+    ``ToolTimeoutError``. The default limit is long and grows with the input; see ``tool_limit.py``.
+    """
     try:
-        with _memory_file("input", text or "") as stdin, _memory_file("output") as stdout:
-            start = partial(subprocess.run, argv, stdin=stdin, stdout=stdout, stderr=subprocess.PIPE, check=False,
-                            encoding="utf-8", errors="surrogateescape")
-            result = (argv[0].launch(start) if isinstance(argv[0], BorrowedTool)
-                      else start(env=dict(os.environ, LC_ALL="C", PATH=search_path()), pass_fds=_inherited))
-            stdout.seek(0)
-            result.stdout = stdout.read().decode("utf-8", "surrogateescape")
+        with _memory_file("input", text or "") as stdin, _memory_file("output") as stdout, \
+                _memory_file("errors") as errors:
+            start = partial(subprocess.Popen, argv, stdin=stdin, stdout=stdout, stderr=errors)
+            child = (argv[0].launch(start) if isinstance(argv[0], BorrowedTool)
+                     else start(env=dict(os.environ, LC_ALL="C", PATH=search_path()), pass_fds=_inherited))
+            try:
+                with RunningTool(child.pid, argv, stdout) as tool:
+                    tool.wait(work_limit(text or "") if limit is None else limit)
+            finally:
+                child.poll()
+            result = subprocess.CompletedProcess(argv, child.returncode, _text_of(stdout), _text_of(errors))
     except (OSError, RuntimeError, subprocess.SubprocessError) as error:
         raise ToolError(f"{argv[0]} could not be run: {error}", argv) from None
     if result.returncode != 0:
@@ -82,6 +92,11 @@ def _memory_file(name: str, text: str = "") -> IO[bytes]:
         data = data[file.write(data):]
     file.seek(0)
     return file
+
+
+def _text_of(file: IO[bytes]) -> str:
+    file.seek(0)
+    return file.read().decode("utf-8", "surrogateescape")
 
 
 def start_detached(argv: Sequence[str], log: str) -> None:

@@ -141,7 +141,7 @@ class ToolSource:
         return ""
 
     def _launch(self, start: Callable[..., _Result]) -> _Result:
-        """Call ``start`` with the arguments of ``subprocess.run`` that put the child where the process is."""
+        """Call ``start`` with the arguments of ``subprocess.Popen`` that put the child where the process is."""
         run = partial(start, env=self._environment, preexec_fn=self._enter_root if self.has_own_mounts else None)
         if self._shares("pid"):
             return run()

@@ -6,10 +6,69 @@
 from __future__ import annotations
 
 import os
+import signal
+import sys
+import time
 
+import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import ToolTimeoutError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import tool_limit
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process_tree import read_process
+
+
+@pytest.fixture
+def short_limit(monkeypatch):
+    monkeypatch.setattr(tool_limit, "_LOOK_SECONDS", 0.05)
+    monkeypatch.setattr(tool_limit, "_IDLE_SECONDS", 0.3)
 
 
 def test_tools_run_with_a_python_that_has_no_memory_files(monkeypatch):
     monkeypatch.delattr(os, "memfd_create", raising=False)
     assert run_tool(["cat"], "rules\n").stdout == "rules\n"
+
+
+def has_ended(pid):
+    for _try in range(600):
+        process = read_process(pid)
+        if process is None or process.state == "Z":
+            return True
+        time.sleep(0.05)
+    return False
+
+
+@pytest.mark.usefixtures("short_limit")
+@pytest.mark.parametrize("script", [
+    "echo $$ > $0; exec sleep 100",
+    "echo $$ > $0; kill -STOP $$",
+    "sleep 100 > /dev/null & echo $! > $0; wait",
+    "(setsid sleep 100 & echo $! > $0); sleep 100",
+], ids=["sleeps", "is stopped", "child of a wrapper", "child without a parent"])
+def test_a_tool_that_does_nothing_is_ended_with_its_children(tmp_path, script):
+    with pytest.raises(ToolTimeoutError, match=r"^sh -c .* did nothing for 0.3 seconds and was ended$") as raised:
+        run_tool(["sh", "-c", script, str(tmp_path / "pid")])
+    assert raised.value.is_idle
+    assert has_ended(int((tmp_path / "pid").read_text()))
+
+
+@pytest.mark.usefixtures("short_limit")
+def test_a_wrapper_whose_child_works_is_not_ended():
+    work = "import time\nend = time.monotonic() + 1\nwhile time.monotonic() < end: pass"
+    assert run_tool(["sh", "-c", '"$0" -c "$1"; echo done', sys.executable, work]).stdout == "done\n"
+
+
+@pytest.mark.usefixtures("short_limit")
+def test_a_tool_may_wait_for_the_xtables_lock():
+    assert run_tool(["sh", "-c", "sleep 0.8; echo done", "-w", "60"]).stdout == "done\n"
+
+
+def test_a_tool_that_works_is_ended_at_its_limit():
+    with pytest.raises(ToolTimeoutError, match=r"did not finish within 0.2 seconds") as raised:
+        run_tool(["sh", "-c", "while :; do :; done"], limit=0.2)
+    assert not raised.value.is_idle
+
+
+def test_a_child_that_keeps_the_output_open_is_not_waited_for():
+    pid = int(run_tool(["sh", "-c", "sleep 100 & echo $!"]).stdout)
+    assert read_process(pid).state != "Z"
+    os.kill(pid, signal.SIGKILL)

@@ -1,0 +1,103 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Wait for a tool, but not for ever.
+
+How long a healthy tool takes depends on the rules in the kernel and on the load, which are unknown. But it uses the
+CPU, or waits for it. So a tool that does neither is ended soon, and one that works only after a long time.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import threading
+import time
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import IO
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import ToolTimeoutError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process_tree import (
+    Process,
+    kill_tree,
+    tree,
+)
+
+#: Seconds for which a tool may do nothing, in addition to its wait for the xtables lock.
+_IDLE_SECONDS = 20.0
+#: Tests shorten that time with this variable.
+_IDLE_VARIABLE = "_NODENET_TEST_IDLE_SECONDS"
+#: A wait in the kernel counts less: another program's large transaction can be the cause.
+_KERNEL_WAIT_WEIGHT = 1 / 3
+#: Seconds for which a tool may work, and further seconds for each character of its input.
+_WORK_SECONDS, _WORK_SECONDS_PER_CHARACTER = 600.0, 60 / 1e6
+#: Seconds between two looks at a tool. Its end is noticed at once.
+_LOOK_SECONDS = 1.0
+#: Seconds to wait for a killed tool.
+_EXIT_SECONDS = 5.0
+
+
+def work_limit(text: str) -> float:
+    """Return the seconds for which a tool may work on this input."""
+    return _WORK_SECONDS + len(text) * _WORK_SECONDS_PER_CHARACTER
+
+
+class RunningTool:
+    """A tool with its children. Leaving the ``with`` block ends it if it still runs. The caller reaps it."""
+
+    def __init__(self, pid: int, argv: Sequence[str], output: IO[bytes]) -> None:
+        self._pid, self._argv, self._output = pid, argv, output
+        self._has_ended = threading.Event()
+
+    def __enter__(self) -> RunningTool:
+        return self
+
+    def __exit__(self, *_exception: object) -> None:
+        if not self._has_ended.is_set():
+            kill_tree(self._is_part)
+            with suppress(OSError):
+                os.kill(self._pid, signal.SIGKILL)
+            self._has_ended.wait(_EXIT_SECONDS)
+
+    def wait(self, limit: float) -> None:
+        """Wait until the tool ends. Raises ``ToolTimeoutError``."""
+        # Popen.wait polls if it has a timeout, and so would delay each call.
+        threading.Thread(target=self._await_end, daemon=True).start()
+        deadline = time.monotonic() + limit
+        idle_limit = float(os.environ.get(_IDLE_VARIABLE, _IDLE_SECONDS)) + _lock_wait(self._argv)
+        idle, cpu = 0.0, 0
+        while not self._has_ended.wait(min(_LOOK_SECONDS, deadline - time.monotonic())):
+            if time.monotonic() >= deadline:
+                raise self._error(f"did not finish within {round(limit, 1):g} seconds", is_idle=False)
+            parts = tree(self._is_part)
+            states = {part.state for part in parts}
+            earlier_cpu, cpu = cpu, sum(part.cpu for part in parts)
+            # Count looks, not time: this process may have been stopped together with the tool.
+            is_working = cpu != earlier_cpu or "R" in states or not parts
+            idle = 0 if is_working else idle + _LOOK_SECONDS * (_KERNEL_WAIT_WEIGHT if "D" in states else 1)
+            if idle >= idle_limit:
+                raise self._error(f"did nothing for {idle_limit:g} seconds", is_idle=True)
+
+    def _await_end(self) -> None:
+        # Leave the process in the table, so that its id is not used again while it may still be killed.
+        with suppress(OSError):
+            os.waitid(os.P_PID, self._pid, os.WEXITED | os.WNOWAIT)
+        self._has_ended.set()
+
+    def _is_part(self, process: Process) -> bool:
+        """A child that has lost its parent still writes to the tool's output."""
+        with suppress(OSError):
+            return process.pid == self._pid or (
+                # Unlike stat, readlink cannot hang on the file system of another process's output.
+                os.readlink(f"/proc/{process.pid}/fd/1") == os.readlink(f"/proc/self/fd/{self._output.fileno()}")
+                and os.path.samestat(os.stat(f"/proc/{process.pid}/fd/1"), os.fstat(self._output.fileno())))
+        return False
+
+    def _error(self, what: str, is_idle: bool) -> ToolTimeoutError:
+        return ToolTimeoutError(f"{' '.join(self._argv)} {what} and was ended", self._argv, is_idle)
+
+
+def _lock_wait(argv: Sequence[str]) -> int:
+    """Return the seconds for which an iptables command was told to wait for the xtables lock."""
+    return next((int(value) for option, value in zip(argv, argv[1:]) if option == "-w" and value.isdigit()), 0)
