@@ -666,3 +666,10 @@ releases:
       - write.yml
       - writers.yml
     release_date: '2026-12-26'
+  0.3.0:
+    changes:
+      release_summary: Nothing waits without a limit, and the modules can manage single
+        entries.
+    fragments:
+      - 0.3.0.yml
+    release_date: '2026-12-26'

@@ -20,11 +20,10 @@ import tempfile
 import threading
 from contextlib import contextmanager
 from pathlib import Path
-from unittest.mock import patch
 
 from support.agent import Agent
 from support.builders import endpoint_slice
-from support.cluster_api import HOST, PATHS, PORT, ClusterApi, create_certificates, serve
+from support.cluster_api import HOST, PORT, ClusterApi, create_certificates, serve
 from support.fleet import TOP, Fleet, cluster
 from support.follower import follower
 from support.node import Node, node
@@ -107,6 +106,7 @@ def api_with_discovery(host, folder):
     """Run an API server on a node. It also answers what only the controller asks for: discovery and ConfigMaps."""
     create_certificates(folder)
     api = ClusterApi()
+    api.paths["/api/v1/namespaces/kube-system/configmaps"] = ("v1", "ConfigMap")
     server = serve(api, host.listen(HOST, PORT), folder)
 
     class Handler(server.RequestHandlerClass):
@@ -119,8 +119,7 @@ def api_with_discovery(host, folder):
 
     server.RequestHandlerClass = Handler
     try:
-        with patch.dict(PATHS, {"/api/v1/namespaces/kube-system/configmaps": ("v1", "ConfigMap")}):
-            yield api
+        yield api
     finally:
         api.disconnect()
         server.shutdown()
