@@ -23,6 +23,8 @@ description:
     the node agent's command C(restore) at boot.
   - Only one run at a time can have a guard on a node. Until it is confirmed or rolled back, modules of other runs do
     not write.
+  - If a module or another program of the collection hangs and keeps a rollback from starting, the rollback kills it.
+    A module that writes for the guarded run gets 10 seconds to finish.
   - Configurations that modules save with the option C(remember) become valid when the run is confirmed.
 options:
   state:

@@ -10,7 +10,7 @@ import os
 import signal
 import subprocess
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
 from http.client import HTTPResponse
 from pathlib import Path
@@ -126,11 +126,11 @@ def followed_cluster(agent: Agent, objects: list[dict[str, Any]], **options: Any
 
 
 @contextmanager
-def follower(agent: Agent) -> Iterator[Follower]:
+def follower(agent: Agent, environment: Mapping[str, str] | None = None) -> Iterator[Follower]:
     """Run the program with a Python that has only its standard library, as its systemd unit does."""
     log = agent.folder.parent / "follow.log"
     with open(log, "ab") as output:
-        process = subprocess.Popen(agent.command("follow"), stderr=output)
+        process = subprocess.Popen(agent.command("follow"), stderr=output, env={**os.environ, **(environment or {})})
     try:
         yield Follower(agent, log, process)
     finally:

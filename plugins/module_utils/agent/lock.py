@@ -9,9 +9,11 @@ import contextlib
 import fcntl
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from enum import IntEnum
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import process
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process_tree import open_files
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import LOCK, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
@@ -19,19 +21,39 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import
 WAIT = 60.0
 _RETRY_SECONDS = 0.05
 
+#: The descriptors of the locks that this process holds.
+_held: list[int] = []
+
+
+class Purpose(IntEnum):
+    """Why a process holds the lock.
+
+    The value is the position of the open lock file, which ``/proc`` shows. Unlike text in the file, it passes to
+    tools, cannot outlive its holder, and needs no space on the disk.
+    """
+
+    #: The process is no program of the collection, or one of a release before 0.3.0.
+    UNKNOWN = -1
+    OTHER = 0x6E6E01
+    GUARDED_WRITE = 0x6E6E02
+    ROLLBACK = 0x6E6E03
+
 
 class LockedError(StateError):
     """Another program holds the lock."""
 
 
 @contextlib.contextmanager
-def locked(state_dir: StateDir, holder: str, wait: float = WAIT) -> Iterator[None]:
+def locked(state_dir: StateDir, holder: str, wait: float = WAIT,
+           while_waiting: Callable[[], None] = lambda: None) -> Iterator[None]:
     """Hold the lock, and create the state directory if it does not exist. Raises ``LockedError``.
 
     ``holder``: shown in the messages of programs that wait. The kernel releases the lock when this process and all
     tools that it started have ended. So if a run is killed, the next one waits until its ``iptables-restore`` is done.
+    ``while_waiting`` is called after each attempt that fails.
     """
-    handle = _acquire(state_dir, time.monotonic() + wait, wait)
+    handle = _acquire(state_dir, wait, while_waiting)
+    _held.append(handle)
     try:
         # The text is only informative. A full or read-only disk must not prevent a rollback.
         with contextlib.suppress(OSError), open(state_dir.file(LOCK), "w", encoding="utf-8") as file:
@@ -39,7 +61,35 @@ def locked(state_dir: StateDir, holder: str, wait: float = WAIT) -> Iterator[Non
         with process.inherited_by_tools(handle):
             yield
     finally:
+        _held.remove(handle)
         os.close(handle)
+
+
+def declare(purpose: Purpose) -> None:
+    """Show to other programs why this process holds the lock, if it does."""
+    for handle in _held:
+        os.lseek(handle, purpose, os.SEEK_SET)
+
+
+def purpose_of(pid: int, path: str) -> Purpose | None:
+    """Return why a process holds the lock file ``path``. None if it does not, also if it only waits for it."""
+    for descriptor, target in open_files(pid).items():
+        # The process may see the file in another directory. Look at no other files: their file system may hang.
+        if os.path.basename(target) != LOCK:
+            continue
+        with contextlib.suppress(OSError), open(f"/proc/{pid}/fdinfo/{descriptor}", encoding="utf-8") as file:
+            fields = {name: value for name, _colon, value in (line.partition(":") for line in file)}
+            if "FLOCK" in fields.get("lock", "") and os.path.samefile(f"/proc/{pid}/fd/{descriptor}", path):
+                return next((purpose for purpose in Purpose if purpose == int(fields["pos"])), Purpose.UNKNOWN)
+    return None
+
+
+def holder_name(state_dir: StateDir) -> str:
+    """Return what the last holder has written about itself."""
+    with contextlib.suppress(OSError), open(state_dir.file(LOCK), encoding="utf-8", errors="replace") as file:
+        if name := file.read(200).strip():
+            return name
+    return "another program"
 
 
 def lock_time(state_dir: StateDir) -> int:
@@ -50,9 +100,9 @@ def lock_time(state_dir: StateDir) -> int:
         return 0
 
 
-def _acquire(state_dir: StateDir, deadline: float, wait: float) -> int:
+def _acquire(state_dir: StateDir, wait: float, while_waiting: Callable[[], None]) -> int:
     """Return the file descriptor of the locked file."""
-    path = state_dir.file(LOCK)
+    path, deadline = state_dir.file(LOCK), time.monotonic() + wait
     while True:
         state_dir.create()
         try:
@@ -61,7 +111,13 @@ def _acquire(state_dir: StateDir, deadline: float, wait: float) -> int:
         except OSError as error:
             raise StateError(f"{path} cannot be opened: {error.strerror}") from None
         try:
-            _wait_for_lock(handle, path, deadline, wait)
+            os.lseek(handle, Purpose.OTHER, os.SEEK_SET)
+            while not _try_to_lock(handle):
+                if time.monotonic() >= deadline:
+                    raise LockedError(f"{holder_name(state_dir)} has held {path} for more than {wait:g} seconds. "
+                                      "Try again.")
+                while_waiting()
+                time.sleep(_RETRY_SECONDS)
             if _is_same_file(path, handle):
                 return handle
         except BaseException:
@@ -78,13 +134,9 @@ def _is_same_file(path: str, handle: int) -> bool:
         return False
 
 
-def _wait_for_lock(handle: int, path: str, deadline: float, wait: float) -> None:
-    while True:
-        try:
-            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            return
-        except OSError:
-            if time.monotonic() >= deadline:
-                holder = os.pread(handle, 200, 0).decode("utf-8", "replace").strip() or "another program"
-                raise LockedError(f"{holder} has held {path} for more than {wait:g} seconds. Try again.") from None
-        time.sleep(_RETRY_SECONDS)
+def _try_to_lock(handle: int) -> bool:
+    try:
+        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except OSError:
+        return False
+    return True

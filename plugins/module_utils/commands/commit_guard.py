@@ -9,10 +9,12 @@ import contextlib
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, history, rollback
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.blockers import Blockers
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import (
     confirm,
     finish_confirmation,
@@ -78,7 +80,7 @@ def run(options: GuardOptions, warn: Warn) -> Result:
 def _arm(options: GuardOptions, warn: Warn) -> Result:
     """Arm the guard of a run."""
     state_dir = options.directory
-    with _lock(options, create=True):
+    with _lock(options, _blockers(options, lambda armed: armed.expired, warn), create=True):
         current = guard.read_armed(state_dir)
         if current is not None and not current.expired:
             if current.run_id == options.run:
@@ -115,7 +117,8 @@ def _confirm(options: GuardOptions, _warn: Warn) -> Result:
 def _roll_back(options: GuardOptions, warn: Warn) -> Result:
     """Undo the run that is armed, or the last confirmed one."""
     state_dir = options.directory
-    with _lock(options):
+    messages: list[str] = []
+    with _lock(options, _blockers(options, lambda armed: options.run in ("", armed.run_id), messages.append)):
         if not options.check_mode:
             finish_confirmation(state_dir)
         current = guard.read_armed(state_dir)
@@ -123,10 +126,12 @@ def _roll_back(options: GuardOptions, warn: Warn) -> Result:
         if options.run and not is_armed and not (options.undo_confirmed and _is_last_change(options, current)):
             return _not_rolled_back(options, current)
         if current is not None:
-            steps = rollback.plan_rollback(state_dir, options.lock_timeout)
+            steps = rollback.again_after_hang(partial(rollback.plan_rollback, state_dir, options.lock_timeout),
+                                              messages.append)
             restored = describe_steps(steps)
         else:
-            steps, configurations = rollback.plan_previous(state_dir, options.lock_timeout)
+            steps, configurations = rollback.again_after_hang(
+                partial(rollback.plan_previous, state_dir, options.lock_timeout), messages.append)
             restored = [*describe_steps(steps), *rollback.describe_configurations(configurations)]
         # A run that rolls itself back has just looked for other programs.
         if any(steps) and (options.undo_confirmed or not options.run):
@@ -134,7 +139,6 @@ def _roll_back(options: GuardOptions, warn: Warn) -> Result:
         result: Result = {"changed": bool(restored or current), "restored": restored,
                           "guard": current.as_result(state_dir) if current else None,
                           "diff": diff_steps(steps, options.diff_limit)}
-        messages: list[str] = []
         if not options.check_mode and (restored or current or guard.is_rolling_back(state_dir)):
             if current is None:
                 check_agent(state_dir)
@@ -182,11 +186,21 @@ _STATES: dict[str, Callable[[GuardOptions, Warn], Result]] = {
     "armed": _arm, "confirmed": _confirm, "rolled_back": _roll_back, "gathered": _gather}
 
 
-def _lock(options: GuardOptions, create: bool = False) -> contextlib.AbstractContextManager[None]:
+def _blockers(options: GuardOptions, is_due: Callable[[ArmedGuard], bool], log: Warn) -> Callable[[], None]:
+    """Return a function that ends the holder of the lock, if ``is_due`` is true for the guard that is armed."""
+    def has_due_guard() -> bool:
+        armed = guard.read_armed(options.directory)
+        return armed is not None and is_due(armed)
+
+    return Blockers(options.directory, has_due_guard, log).look
+
+
+def _lock(options: GuardOptions, while_waiting: Callable[[], None] = lambda: None,
+          create: bool = False) -> contextlib.AbstractContextManager[None]:
     """Lock the state directory if it exists or ``create`` is set. Check mode needs no lock."""
     if options.check_mode or not (create or options.directory.exists()):
         return contextlib.nullcontext()
-    return locked(options.directory, "module commit_guard")
+    return locked(options.directory, "module commit_guard", while_waiting=while_waiting)
 
 
 def _why_not_armed(options: GuardOptions, current: ArmedGuard | None) -> str:
@@ -213,7 +227,8 @@ def _undo(options: GuardOptions, current: ArmedGuard | None, log: Callable[[str]
     if current is not None:
         rollback.roll_back(options.directory, current, "requested by the user", log, options.lock_timeout)
     else:
-        rollback.roll_back_previous(options.directory, log, options.lock_timeout)
+        rollback.again_after_hang(partial(rollback.roll_back_previous, options.directory, log, options.lock_timeout),
+                                  log)
     return True
 
 

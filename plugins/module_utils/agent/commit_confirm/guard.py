@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import agent_path
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import Purpose, declare
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import FOLLOW_STATUS, read_runtime_file
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
@@ -110,6 +111,7 @@ def begin_write(state_dir: StateDir, run_id: str | None, module: str) -> None:
     if armed.expired:
         raise StateError(f"guard: the time of run {run_id} was over at {format_time(armed.deadline)}. The node is "
                          "about to roll back. Arm a new guard and run again.")
+    declare(Purpose.GUARDED_WRITE)
     modules = read_modules(state_dir, WRITTEN) if state_dir.exists(*WRITTEN) else []
     if module not in modules:
         state_dir.write_json({"modules": [*modules, module]}, *WRITTEN)

@@ -19,12 +19,14 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 from functools import partial
+from typing import TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import (  # pylint: disable=W0611
     last_applied,
     proxy_imports,  # noqa: F401
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, history, timer
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.blockers import Blockers
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import (
     finish_confirmation,
     remove_guard_files,
@@ -41,14 +43,16 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm
     plan_steps,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import Purpose, declare, locked
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import tool_limit
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_to_completion
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
 
 Log = Callable[[str], None]
+_Result = TypeVar("_Result")
 
 #: Seconds to wait for the xtables lock in a rollback without a user.
 LOCK_TIMEOUT = 30
@@ -56,8 +60,8 @@ LOCK_TIMEOUT = 30
 #: An unattended rollback that fails is tried again: number of tries, and seconds between them.
 _TRIES = 20
 _RETRY_SECONDS = 5.0
-#: Seconds that an unattended rollback waits for a run that is still writing.
-_WAIT_FOR_RUN = 600.0
+#: Seconds that an unattended rollback waits for the lock in each try.
+_WAIT_FOR_LOCK = 600.0
 #: Seconds between two checks of a waiting process whether its guard is still armed.
 _CHECK_SECONDS = 0.5
 
@@ -83,11 +87,27 @@ def arm(state_dir: StateDir, run_id: str, timeout: int, agent: str, controller: 
     return armed
 
 
+def again_after_hang(action: Callable[[], _Result], log: Log) -> _Result:
+    """Return the result of an action that begins by reading the node. Repeat it once if it fails after a tool hung."""
+    hangs: list[str] = []
+    tool_limit.hang_listeners.append(hangs.append)
+    try:
+        return action()
+    except NetfilterError as error:
+        if not hangs:
+            raise
+        log(f"{error}; trying again")
+    finally:
+        tool_limit.hang_listeners.remove(hangs.append)
+    return action()
+
+
 def plan_rollback(state_dir: StateDir, lock_timeout: int, rebooted: bool = False) -> list[Step]:
     """Return the steps that undo the run that is armed. There are none if no module has written.
 
     ``rebooted``: see ``plan_steps``. Raises ``NetfilterError``.
     """
+    declare(Purpose.ROLLBACK)
     snapshot = read_snapshot(state_dir, guard.SNAPSHOT)
     if snapshot is None:
         raise StateError(f"{state_dir.file(*guard.SNAPSHOT)} is missing, so the old state is unknown")
@@ -99,7 +119,7 @@ def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, loc
               rebooted: bool = False) -> None:
     """Undo the run that is armed. Raises ``NetfilterError`` if that fails. The guard stays armed then."""
     log(f"rolling back run {armed.run_id}: {reason}")
-    restored = carry_out(plan_rollback(state_dir, lock_timeout, rebooted), log)
+    restored = again_after_hang(lambda: carry_out(plan_rollback(state_dir, lock_timeout, rebooted), log), log)
     for action in (partial(history.add, state_dir, history.Run(armed.run_id, armed.since, guard.ROLLED_BACK)),
                    partial(guard.write_outcome, state_dir, armed.run_id, guard.ROLLED_BACK, reason),
                    partial(state_dir.remove, *guard.ARMED),
@@ -207,9 +227,10 @@ def _read_armed(state_dir: StateDir, run_id: str, deadline: float | None) -> Arm
 
 
 def _try_to_roll_back(state_dir: StateDir, run_id: str, deadline: float | None, log: Log) -> bool:
+    blockers = Blockers(state_dir, lambda: _read_armed(state_dir, run_id, deadline) is not None, log)
     for remaining in reversed(range(_TRIES)):
         try:
-            with locked(state_dir, f"rollback of run {run_id}", _WAIT_FOR_RUN):
+            with locked(state_dir, f"rollback of run {run_id}", _WAIT_FOR_LOCK, blockers.look):
                 armed = _read_armed(state_dir, run_id, deadline)
                 if armed is not None:
                     roll_back(state_dir, armed, _reason(armed), log)

@@ -42,12 +42,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.systemd
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.updater import KUBE_PROXY, ModuleUpdater
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import MarkerCheck
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import lock_time, locked
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import LockedError, lock_time, locked
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiClient
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Watcher, WatchOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import tool_limit
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import (
     FOLLOW_STATUS,
+    read_runtime_file,
     running,
     write_runtime_file,
 )
@@ -102,6 +104,7 @@ class _Follower:
     def run(self) -> None:
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, self._stop)
+        tool_limit.hang_listeners.append(self._report_hang)
         garbage = GarbageCollector()
         sys.setswitchinterval(_SWITCH_INTERVAL)
         os.environ.setdefault("GLIBC_TUNABLES", _TOOL_TUNABLES)
@@ -135,8 +138,20 @@ class _Follower:
 
     def _stop(self, *_signal: object) -> None:
         self._stopped.set()
+        tool_limit.hurry.set()
         with self._store.changed:
             self._store.changed.notify_all()
+
+    def _give_up_if_stopped(self) -> None:
+        if self._stopped.is_set():
+            raise LockedError("the update is left out, because another program holds the lock")
+
+    def _report_hang(self, error: str) -> None:
+        """Show at once that a tool hangs. The update ends much later if further tools hang too."""
+        self._log(f"warning: {error}")
+        notify("WATCHDOG=1")
+        if status := read_runtime_file(FOLLOW_STATUS):
+            write_runtime_file(FOLLOW_STATUS, {**status, "errors": {**self._errors, "": error}})
 
     def _serve(self, servers: HttpServers, address: str, respond: Respond) -> None:
         try:
@@ -210,7 +225,7 @@ class _Follower:
         compare = self._has_other_run()
         waiting: list[Configuration] = []
         try:
-            with locked(self._state_dir, FOLLOW):
+            with locked(self._state_dir, FOLLOW, while_waiting=self._give_up_if_stopped):
                 self._lock_time = lock_time(self._state_dir)
                 finish_confirmation(self._state_dir)
                 configurations = self._configurations()
@@ -224,6 +239,8 @@ class _Follower:
                 self._trigger_times += trigger_times
                 for one in complete:
                     self._report(one.module, self._update_module(one, objects, compare))
+                    if self._stopped.is_set() and one.module in self._errors:
+                        break
                 unknown = missing - self._resumed
                 if check:
                     self._repair(waiting, objects, unknown)

@@ -9,6 +9,9 @@ import os
 import socket
 from contextlib import suppress
 
+#: Seconds to wait while systemd does not read its messages.
+_TIMEOUT = 5.0
+
 
 def notify(message: str) -> None:
     """Send a message such as ``READY=1``. Does nothing if systemd has not started the program."""
@@ -17,4 +20,5 @@ def notify(message: str) -> None:
         # A name that starts with @ is in Linux's abstract namespace.
         address = f"\0{path[1:]}" if path.startswith("@") else path
         with suppress(OSError), socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM) as one:
+            one.settimeout(_TIMEOUT)
             one.sendto(message.encode(), address)

@@ -7,12 +7,15 @@ from __future__ import annotations
 
 import os
 import signal
-from collections.abc import Callable
+import time
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
 #: How often :func:`kill_tree` looks for children that were started meanwhile.
 _MAX_SEARCHES = 20
+_FREEZER = "/sys/fs/cgroup/freezer"
+_POLL_SECONDS = 0.01
 
 
 class Process(NamedTuple):
@@ -48,12 +51,22 @@ def processes() -> list[Process]:
     return []
 
 
+def open_files(pid: int) -> dict[str, str]:
+    """Return the path of each file descriptor of a process."""
+    paths = {}
+    with suppress(OSError):
+        for descriptor in os.listdir(f"/proc/{pid}/fd"):
+            with suppress(OSError):
+                paths[descriptor] = os.readlink(f"/proc/{pid}/fd/{descriptor}")
+    return paths
+
+
 def tree(is_root: Callable[[Process], bool]) -> list[Process]:
-    """Return the chosen processes and their descendants, without this process and what only descends from it."""
+    """Return the chosen processes and their descendants, but never this process or its parent."""
     members: list[Process] = []
     children: dict[int, list[Process]] = {}
     for process in processes():
-        if process.pid != os.getpid():
+        if process.pid not in (os.getpid(), os.getppid()):
             (members if is_root(process) else children.setdefault(process.parent, [])).append(process)
     for member in members:
         members.extend(children.pop(member.pid, ()))
@@ -75,11 +88,35 @@ def kill_tree(is_root: Callable[[Process], bool]) -> list[Process]:
     finally:
         for member in stopped.values():
             _send(member, signal.SIGKILL)
+            _thaw(member)
     return list(stopped.values())
 
 
-def _send(process: Process, number: int) -> None:
+def wait_for_end(members: Sequence[Process], seconds: float) -> None:
+    """Wait until the processes have ended, at most for so many seconds."""
+    deadline = time.monotonic() + seconds
+    while any(state not in ("", "Z") for state in map(_state_now, members)) and time.monotonic() < deadline:
+        time.sleep(_POLL_SECONDS)
+
+
+def _state_now(process: Process) -> str:
     current = read_process(process.pid)
-    if current and current.started == process.started:
+    return current.state if current and current.started == process.started else ""
+
+
+def _thaw(process: Process) -> None:
+    """With version 1 of cgroups, a killed process that is frozen ends only after it has left its group."""
+    with suppress(OSError):
+        with open(f"/proc/{process.pid}/cgroup", encoding="utf-8", errors="surrogateescape") as file:
+            group = file.read().partition(":freezer:")[2].partition("\n")[0]
+        with open(f"{_FREEZER}{group}/freezer.state", encoding="utf-8") as file:
+            is_frozen = file.read().strip() != "THAWED"
+        if is_frozen and _state_now(process):
+            with open(f"{_FREEZER}/cgroup.procs", "w", encoding="utf-8") as file:
+                file.write(str(process.pid))
+
+
+def _send(process: Process, number: int) -> None:
+    if _state_now(process):
         with suppress(OSError):
             os.kill(process.pid, number)

@@ -13,7 +13,7 @@ import os
 import signal
 import threading
 import time
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import IO
 
@@ -21,7 +21,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process_tree import (
     Process,
     kill_tree,
+    open_files,
     tree,
+    wait_for_end,
 )
 
 #: Seconds for which a tool may do nothing, in addition to its wait for the xtables lock.
@@ -34,8 +36,20 @@ _KERNEL_WAIT_WEIGHT = 1 / 3
 _WORK_SECONDS, _WORK_SECONDS_PER_CHARACTER = 600.0, 60 / 1e6
 #: Seconds between two looks at a tool. Its end is noticed at once.
 _LOOK_SECONDS = 1.0
-#: Seconds to wait for a killed tool.
-_EXIT_SECONDS = 5.0
+#: Seconds to wait for a killed tool. The kernel first completes a transaction that it has begun.
+_EXIT_SECONDS = 30.0
+#: Replaces ``_IDLE_SECONDS`` in a program that is about to stop.
+_HURRIED_IDLE_SECONDS = 2.0
+
+#: Set by a program that is about to stop, so that it does not wait long for a tool that hangs.
+hurry = threading.Event()
+#: These are told about each tool that hangs, also if its caller then finds another way.
+hang_listeners: list[Callable[[str], None]] = []
+
+
+def idle_seconds() -> float:
+    """Return for how long a process may do nothing before it counts as hanging."""
+    return _HURRIED_IDLE_SECONDS if hurry.is_set() else float(os.environ.get(_IDLE_VARIABLE, _IDLE_SECONDS))
 
 
 def work_limit(text: str) -> float:
@@ -55,18 +69,18 @@ class RunningTool:
 
     def __exit__(self, *_exception: object) -> None:
         if not self._has_ended.is_set():
-            kill_tree(self._is_part)
+            killed = kill_tree(self._is_part)
             with suppress(OSError):
                 os.kill(self._pid, signal.SIGKILL)
-            self._has_ended.wait(_EXIT_SECONDS)
+            wait_for_end(killed, _EXIT_SECONDS)
+            self._has_ended.wait(_LOOK_SECONDS)
 
     def wait(self, limit: float) -> None:
         """Wait until the tool ends. Raises ``ToolTimeoutError``."""
         # Popen.wait polls if it has a timeout, and so would delay each call.
         threading.Thread(target=self._await_end, daemon=True).start()
         deadline = time.monotonic() + limit
-        idle_limit = float(os.environ.get(_IDLE_VARIABLE, _IDLE_SECONDS)) + _lock_wait(self._argv)
-        idle, cpu = 0.0, 0
+        idle, cpu, lock_wait = 0.0, 0, 0
         while not self._has_ended.wait(min(_LOOK_SECONDS, deadline - time.monotonic())):
             if time.monotonic() >= deadline:
                 raise self._error(f"did not finish within {round(limit, 1):g} seconds", is_idle=False)
@@ -76,8 +90,13 @@ class RunningTool:
             # Count looks, not time: this process may have been stopped together with the tool.
             is_working = cpu != earlier_cpu or "R" in states or not parts
             idle = 0 if is_working else idle + _LOOK_SECONDS * (_KERNEL_WAIT_WEIGHT if "D" in states else 1)
+            lock_wait = lock_wait or _lock_wait(self._argv, parts)
+            idle_limit = idle_seconds() + lock_wait
             if idle >= idle_limit:
-                raise self._error(f"did nothing for {idle_limit:g} seconds", is_idle=True)
+                error = self._error(f"did nothing for {idle_limit:g} seconds", is_idle=True)
+                for listener in hang_listeners:
+                    listener(str(error))
+                raise error
 
     def _await_end(self) -> None:
         # Leave the process in the table, so that its id is not used again while it may still be killed.
@@ -98,6 +117,9 @@ class RunningTool:
         return ToolTimeoutError(f"{' '.join(self._argv)} {what} and was ended", self._argv, is_idle)
 
 
-def _lock_wait(argv: Sequence[str]) -> int:
-    """Return the seconds for which an iptables command was told to wait for the xtables lock."""
+def _lock_wait(argv: Sequence[str], parts: Sequence[Process]) -> int:
+    """Return the seconds for which a tool was told to wait for the xtables lock; 0 if it does not use that lock."""
+    name = os.path.basename(os.environ.get("XTABLES_LOCKFILE") or "xtables.lock")
+    if not any(os.path.basename(path) == name for part in parts for path in open_files(part.pid).values()):
+        return 0
     return next((int(value) for option, value in zip(argv, argv[1:]) if option == "-w" and value.isdigit()), 0)

@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import os
 import signal
+import subprocess
 import sys
 import time
+from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import ToolTimeoutError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import tool_limit
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import process_tree, tool_limit
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process_tree import read_process
 
@@ -58,8 +60,11 @@ def test_a_wrapper_whose_child_works_is_not_ended():
 
 
 @pytest.mark.usefixtures("short_limit")
-def test_a_tool_may_wait_for_the_xtables_lock():
-    assert run_tool(["sh", "-c", "sleep 0.8; echo done", "-w", "60"]).stdout == "done\n"
+def test_a_tool_may_wait_for_the_xtables_lock(tmp_path, monkeypatch):
+    monkeypatch.setenv("XTABLES_LOCKFILE", str(tmp_path / "xtables.lock"))
+    assert run_tool(["sh", "-c", "sleep 0.8 3> $XTABLES_LOCKFILE; echo done", "-w", "60"]).stdout == "done\n"
+    with pytest.raises(ToolTimeoutError):
+        run_tool(["sh", "-c", "sleep 50", "-w", "60"])
 
 
 def test_a_tool_that_works_is_ended_at_its_limit():
@@ -72,3 +77,18 @@ def test_a_child_that_keeps_the_output_open_is_not_waited_for():
     pid = int(run_tool(["sh", "-c", "sleep 100 & echo $!"]).stdout)
     assert read_process(pid).state != "Z"
     os.kill(pid, signal.SIGKILL)
+
+
+@pytest.mark.parametrize("state", ["FROZEN", "THAWED"])
+def test_a_killed_process_leaves_its_cgroup_only_if_that_is_frozen(tmp_path, monkeypatch, state):
+    group = Path("/proc/self/cgroup").read_text().partition(":freezer:")[2].partition("\n")[0]
+    folder = tmp_path / group.lstrip("/")
+    folder.mkdir(parents=True, exist_ok=True)
+    (folder / "freezer.state").write_text(f"{state}\n")
+    (tmp_path / "cgroup.procs").touch()
+    monkeypatch.setattr(process_tree, "_FREEZER", str(tmp_path))
+    # The cgroups of a process that has ended are unknown, and this one is not really frozen.
+    monkeypatch.setattr(process_tree, "_send", lambda _process, _number: None)
+    with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as child:
+        process_tree.kill_tree(lambda process: process.pid == child.pid)
+    assert (tmp_path / "cgroup.procs").read_text() == (str(child.pid) if state == "FROZEN" else "")
