@@ -13,4 +13,4 @@ ansible:
     destroy: ../shared/destroy.yml
 scenario:
   test_sequence: [destroy, create, prepare, check, converge, check, idempotence, verify,
-                  side_effect, side_effect remove.yml, destroy]
+                  side_effect, side_effect switch_off.yml, side_effect remove.yml, destroy]

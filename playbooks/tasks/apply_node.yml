@@ -64,6 +64,12 @@
       when:
         - fleet_persistence
         - node_state | default('present') == 'present'
+
+    - name: Stop restoring after reboots and flushes
+      ansible.builtin.include_role:
+        name: metal.nodenet.node
+        tasks_from: forget
+      when: not fleet_persistence
   rescue:
     - name: Save the error
       ansible.builtin.import_tasks: save_error.yml

@@ -34,9 +34,20 @@ options:
       - V(absent) removes the node agent and everything else in O(state_dir), such as saved configurations, cached
         cluster files and snapshots, and the systemd unit for guards. Rules are not changed. The module fails if a guard
         is armed.
+      - V(forgotten) deletes only the last-applied configurations of O(modules), so that the node agent no longer
+        restores their rules. Rules are not changed. The configurations stay while a guard is armed or the role
+        C(metal.nodenet.follow) is installed, see RV(kept_because). This value was added in version 0.3.0.
     type: str
-    choices: [present, absent]
+    choices: [present, absent, forgotten]
     default: present
+  modules:
+    description:
+      - The modules for O(state=forgotten).
+    type: list
+    elements: str
+    choices: [kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips]
+    default: [kube_nat_chains, calico_masq, floating_ip, service_loop_block, calico_host_ips]
+    version_added: 0.3.0
 extends_documentation_fragment:
   - metal.nodenet.agent
   - ansible.builtin.action_common_attributes
@@ -62,6 +73,11 @@ EXAMPLES = r"""
     argv: [python3, /var/lib/nodenet/agent/nodenet.pyz, restore]
   changed_when: true
 
+- name: Keep the floating IPs, but stop restoring them
+  metal.nodenet.node_agent:
+    state: forgotten
+    modules: [floating_ip]
+
 - name: Remove the node agent and all saved data
   metal.nodenet.node_agent:
     state: absent
@@ -78,6 +94,30 @@ python:
   returned: for O(state=present)
   type: str
   sample: /usr/bin/python3.12
+stored:
+  description: The modules that had a last-applied configuration before this task.
+  returned: for O(state=forgotten)
+  type: list
+  elements: str
+  sample: [kube_nat_chains, floating_ip]
+  version_added: 0.3.0
+remaining:
+  description: The modules that have one after this task.
+  returned: for O(state=forgotten)
+  type: list
+  elements: str
+  sample: [kube_nat_chains]
+  version_added: 0.3.0
+kept_because:
+  description: Why the configurations of O(modules) were not deleted. Empty if they were, or if there are none.
+  returned: for O(state=forgotten)
+  type: str
+  version_added: 0.3.0
+installed:
+  description: Whether the node has a node agent.
+  returned: for O(state=forgotten)
+  type: bool
+  version_added: 0.3.0
 """
 
 from ansible.module_utils.basic import AnsibleModule

@@ -11,6 +11,8 @@ import os
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import set_name
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
     APPLIED,
@@ -19,7 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
     PENDING,
     StateDir,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
 
 #: The modules whose configuration can be stored, in the order in which the node agent runs them.
 MODULE_ORDER = ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block", "calico_host_ips")
@@ -73,6 +75,31 @@ class Configuration(NamedTuple):
         except (KeyError, TypeError, ValueError):
             # The check of the markers reports the damage.
             return {}
+
+    def families(self) -> set[str]:
+        """Return the address families in which the configuration has rules or sets."""
+        return {family for family in NFT_FAMILIES if any(self._markers_of(family).values())}
+
+    def without_families(self, removed: Iterable[str]) -> Configuration:
+        """Return what is left of the configuration when the rules of these families are removed."""
+        remaining = self.families().difference(removed)
+        if self.params is None or not remaining:
+            return Configuration(self.module, None)
+        family = remaining.pop()
+        return self._replace(params={**self.params, "families": [family]}, markers=self._markers_of(family))
+
+    def _markers_of(self, family: str) -> dict[str, Any]:
+        markers = self.markers or {}
+        try:
+            selected: dict[str, Any] = {
+                kind: [marker for marker in markers[kind] if marker[0] in (family, NFT_FAMILIES[family])]
+                for kind in markers.keys() - {"sets"}}
+            selected["sets"] = {name: has_members for name, has_members in markers["sets"].items()
+                                if name.startswith(set_name(family, ""))}
+        except (LookupError, TypeError, AttributeError):
+            # The check of the markers reports the damage.
+            return {}
+        return selected
 
     def to_json(self) -> dict[str, Any]:
         """Return the content of the configuration's file."""
@@ -153,8 +180,14 @@ def read_all(state_dir: StateDir) -> Iterator[Configuration]:
 def is_stored(state_dir: StateDir, configuration: Configuration, guarded: bool) -> bool:
     """Return True if this is already the module's last-applied configuration. The markers may differ."""
     module = configuration.module
-    stored = ((read(state_dir, PENDING, module) if guarded else None) or read(state_dir, APPLIED, module)
-              or Configuration(module, None))
+    try:
+        stored = ((read(state_dir, PENDING, module) if guarded else None) or read(state_dir, APPLIED, module)
+                  or Configuration(module, None))
+    except StateError as error:
+        # A damaged file can still be deleted.
+        if configuration.params is None and not isinstance(error, NewerFormatError):
+            return False
+        raise
     return ((stored.params, stored.cluster_sha256) == (configuration.params, configuration.cluster_sha256)
             and stored.explicit in (None, configuration.explicit) and configuration.kept in (None, stored.kept))
 

@@ -12,6 +12,7 @@ from functools import partial
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import finish_confirmation
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.contradictions import contradictions
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.earlier_runs import (
     last_configuration,
     read_earlier_runs,
@@ -68,6 +69,7 @@ def _run(module: ModuleDefinition[ModuleOptions], found: Detection[ModuleOptions
          context: RunContext) -> RunResult:
     options = context.options
     configuration = Configuration.of(module.name, found.params, found.explicit)
+    stored = last_configuration(state_dir, module.name, options.guard is not None)
 
     def before_write() -> None:
         state_dir.check_versions()
@@ -81,10 +83,10 @@ def _run(module: ModuleDefinition[ModuleOptions], found: Detection[ModuleOptions
     if module.facts is not None and found.newer is None and is_cacheable(state_dir, configuration):
         cache = ResultCache(state_dir, configuration, module.facts(found.params, context.node))
         # A configuration that is not stored yet needs markers, and an interrupted run has left stale flows.
-        stored = not options.remember or last_applied.is_stored(state_dir, configuration, options.guard is not None)
-        if stored and not is_interrupted():
-            cached = cache.read(context, last_configuration(state_dir, module.name, options.guard is not None).kept
-                                if options.remember else None)
+        must_store = options.remember and not last_applied.is_stored(state_dir, configuration,
+                                                                     options.guard is not None)
+        if not must_store and not is_interrupted():
+            cached = cache.read(context, stored.kept if options.remember else None)
     # The plan for a shared table decides how much of it is read.
     if found.table and not cached and module.absent_part is None:
         context.read_ahead(found.table)
@@ -97,15 +99,20 @@ def _run(module: ModuleDefinition[ModuleOptions], found: Detection[ModuleOptions
         record_run(module.name, found)
     elif module.review and found.params.review:
         done = done._replace(review=module.review(found, context, done.plans))
+    if options.state == "present":
+        configuration = configuration._replace(markers=find_markers(done))
     if options.check_mode and options.state == "present":
         # Runs that store no configuration may have changed the rules since the last one was stored.
-        replaced = (last_configuration(state_dir, module.name, options.guard is not None) if options.remember
-                    else Configuration(module.name, None))
-        changes = option_changes(replaced, configuration._replace(markers=find_markers(done)),
+        replaced = stored if options.remember else Configuration(module.name, None)
+        changes = option_changes(replaced, configuration,
                                  module.observed_changes(found.params, context.node, done.plans))
         done = done._replace(option_changes=changes or None)
+    context.warnings += contradictions(module, found, context, stored, configuration,
+                                       bool(done.summary and done.summary.changed))
     if not options.remember:
         return done
+    if options.state == "absent" and options.families:
+        configuration = stored.without_families(options.families)
     return done._replace(remembered=_store(state_dir, configuration, options, done, before_write))
 
 
@@ -148,7 +155,6 @@ def _store(state_dir: StateDir, configuration: Configuration, options: RunOption
             return False
         if not options.check_mode:
             before_write()
-            configuration = configuration._replace(markers=find_markers(done))
             last_applied.store(state_dir, configuration, options.guard is not None, cluster_file)
         return True
     except NetfilterError as error:

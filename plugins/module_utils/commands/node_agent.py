@@ -10,7 +10,7 @@ import hashlib
 import os
 import shutil
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm
     remove_boot_unit,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import agent_path
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
 from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
@@ -63,7 +64,8 @@ class AgentOptions(OptionTable):
 class NodeAgentOptions(AgentOptions):
     """The options of the module ``node_agent``."""
 
-    state: str = option("str", "present", choices=["present", "absent"])
+    state: str = option("str", "present", choices=["present", "absent", "forgotten"])
+    modules: Sequence[str] = option("list", list(MODULE_ORDER), elements="str", choices=list(MODULE_ORDER))
 
 
 def run(options: NodeAgentOptions, warn: Callable[[str], None]) -> dict[str, Any]:
@@ -72,6 +74,8 @@ def run(options: NodeAgentOptions, warn: Callable[[str], None]) -> dict[str, Any
     state_dir.check_versions()
     if options.state == "absent":
         return _absent(state_dir, options.check_mode, warn)
+    if options.state == "forgotten":
+        return _forget(state_dir, options.modules, options.check_mode)
     changed = not _is_installed(state_dir, options.agent_sha256)
     if changed and not options.check_mode:
         with locked(state_dir, "module node_agent"):
@@ -93,6 +97,33 @@ def _absent(state_dir: StateDir, check_mode: bool, warn: Callable[[str], None]) 
         if foreign:
             warn(f"{state_dir.path} stays, because it contains other files: {', '.join(foreign[:5])}")
     return {"changed": True}
+
+
+def _forget(state_dir: StateDir, modules: Sequence[str], check_mode: bool) -> dict[str, Any]:
+    """Delete the last-applied configurations of some modules, unless the node still needs them."""
+    writes = state_dir.exists() and not check_mode
+    with locked(state_dir, "module node_agent") if writes else contextlib.nullcontext():
+        if writes:
+            finish_confirmation(state_dir)
+        stored = [module for module in MODULE_ORDER
+                  if any(state_dir.exists(folder, module + ".json") for folder in (APPLIED, PENDING))]
+        selected = [module for module in stored if module in modules]
+        reason = _reason_to_keep(state_dir) if selected else ""
+        forgotten = [] if reason else selected
+        if writes:
+            for module in forgotten:
+                state_dir.remove(APPLIED, module + ".json")
+    return {"changed": bool(forgotten), "stored": stored, "kept_because": reason,
+            "remaining": [module for module in stored if module not in forgotten],
+            "installed": os.path.exists(agent_path(state_dir))}
+
+
+def _reason_to_keep(state_dir: StateDir) -> str:
+    if state_dir.exists(FOLLOW):
+        return "the service nodenet-follow needs them to update the rules. Remove it with the role follow first"
+    if state_dir.exists(*guard.ARMED) or guard.is_rolling_back(state_dir):
+        return "a rollback may need them. Run this again after the guarded run has ended"
+    return ""
 
 
 def _check_no_guard(state_dir: StateDir) -> None:

@@ -3,7 +3,7 @@ node_prerequisites: true
 node_kube_nat: true
 node_calico_nat: false
 node_persistence: true
-node_remember: "{{ node_persistence }}"
+node_remember: "{{ fleet_updates_stored | default(false) or node_persistence }}"
 node_cluster: []
 node_name: ""
 node_labels: {}

@@ -26,6 +26,8 @@ argument_specs:
       node_persistence: &node_persistence
         description:
           - Run the role C(persistence). Its variables C(persistence_*) apply.
+          - With V(false), the role deletes the configurations that earlier runs have saved for its modules, unless
+            O(node_remember) is set, and removes the units if nothing is left to restore.
         type: bool
         default: true
       node_remember: &node_remember

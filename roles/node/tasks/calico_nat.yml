@@ -7,3 +7,4 @@
     public: false
   vars:
     nodenet_node_options: true
+    fleet_updates_stored: "{{ node_stored_modules | difference(['kube_nat_chains']) | length > 0 }}"

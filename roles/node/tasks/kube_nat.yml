@@ -8,4 +8,5 @@
     public: false
   vars:
     nodenet_node_options: true
+    fleet_updates_stored: "{{ 'kube_nat_chains' in node_stored_modules }}"
   when: node_kube_nat | bool

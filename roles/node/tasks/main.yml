@@ -25,3 +25,7 @@
   when:
     - node_persistence | bool
     - node_state == 'present'
+
+- name: Stop restoring after reboots and flushes
+  ansible.builtin.include_tasks: forget.yml
+  when: not node_persistence | bool

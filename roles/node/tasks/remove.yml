@@ -19,11 +19,12 @@
       vars:
         kube_nat_state: absent
         calico_nat_state: absent
-        # The next step removes all saved data.
-        kube_nat_remember: false
-        calico_nat_remember: false
+        # If a later module fails, healing must not bring back the rules that are already removed.
+        fleet_removes: true
+        kube_nat_remember: "{{ node_stored_modules | length > 0 }}"
+        calico_nat_remember: "{{ node_stored_modules | length > 0 }}"
   rescue:
-    - name: Start healing again, because the rules are still in use
+    - name: Start healing again, because the remaining rules are still in use
       ansible.builtin.include_role:
         name: metal.nodenet.persistence
         tasks_from: healer

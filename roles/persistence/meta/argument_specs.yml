@@ -40,6 +40,13 @@ argument_specs:
           - Seconds between two checks.
         type: int
         default: 30
+      persistence_timeout:
+        description:
+          - Seconds after which systemd ends a restore or a check. The next check tries again. At boot, the kubelet
+            waits at most this long for the restore.
+        type: int
+        default: 600
+        version_added: 0.3.0
       persistence_python:
         description:
           - Path of the Python interpreter that runs the agent, version 3.9 or newer. By default, the interpreter that

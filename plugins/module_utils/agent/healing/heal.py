@@ -13,14 +13,18 @@ from collections.abc import Callable
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import MarkerCheck
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import UNFINISHED_RESTORE, MarkerCheck
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import LockedError, locked
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import (
     finish_cleanup,
     is_interrupted,
     recorded_selectors,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import is_running
+from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import (
+    is_running,
+    read_runtime_file,
+    write_runtime_file,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, FOLLOW, StateDir
 
 Log = Callable[[str], None]
@@ -44,6 +48,7 @@ def heal(state_dir: StateDir, log: Log) -> bool:
     """Restore what is missing. Return False if a module failed. Does nothing while another program changes the node."""
     # The program that follows the cluster restores newer rules than those of the last-applied configuration.
     if (is_running(FOLLOW) or not state_dir.exists(APPLIED)) and not _is_unfinished(state_dir):
+        write_runtime_file(UNFINISHED_RESTORE, {})
         return True
     try:
         with locked(state_dir, "heal", wait=0):
@@ -68,6 +73,9 @@ def _is_unfinished(state_dir: StateDir) -> bool:
 
 
 def _is_damaged(state_dir: StateDir, log: Log) -> bool:
+    if read_runtime_file(UNFINISHED_RESTORE):
+        log("the last attempt to restore the rules did not finish")
+        return True
     check, damaged = MarkerCheck(), False
     for configuration in last_applied.read_all(state_dir):
         path = state_dir.file(APPLIED, configuration.module + ".json")

@@ -26,6 +26,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import
 if TYPE_CHECKING:
     from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 
+#: A runtime file that exists while rules are restored. If that is interrupted, the markers may exist without the rest.
+UNFINISHED_RESTORE = "unfinished-restore"
+
 _LOCK_TIMEOUT = 10
 
 

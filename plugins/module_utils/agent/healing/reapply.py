@@ -14,14 +14,19 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent import (  # py
     last_applied,
     proxy_imports,  # noqa: F401
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import find_markers
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import (
+    UNFINISHED_RESTORE,
+    find_markers,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import describe_counts
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
+from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import write_runtime_file
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
@@ -30,11 +35,16 @@ Log = Callable[[str], None]
 
 def reapply(state_dir: StateDir, configurations: Iterable[Configuration], log: Log) -> bool:
     """Run a module for each configuration, also after one has failed. Return False if any failed. Needs the lock."""
-    results = [_reapply(state_dir, one, log) for one in configurations]
+    write_runtime_file(UNFINISHED_RESTORE, {"unfinished": True})
+    half_written: list[str] = []
+    results = [_reapply(state_dir, configuration, log, half_written) for configuration in configurations]
+    if not half_written:
+        write_runtime_file(UNFINISHED_RESTORE, {})
     return all(results)
 
 
-def _reapply(state_dir: StateDir, configuration: Configuration, log: Log) -> bool:
+def _reapply(state_dir: StateDir, configuration: Configuration, log: Log, half_written: list[str]) -> bool:
+    """Return False after a failure. ``half_written`` receives the module if its writes could not be undone."""
     module = configuration.module
     try:
         _check_cluster_file(state_dir, configuration)
@@ -48,6 +58,8 @@ def _reapply(state_dir: StateDir, configuration: Configuration, log: Log) -> boo
                 log(f"{module}: warning: {text_of(warning)}")
     except (NetfilterError, ValueError) as error:
         log(f"{module}: NOT restored: {error}")
+        if isinstance(error, ReconcileError) and not error.details["rolled_back"]:
+            half_written.append(module)
         return False
     except KeyError as error:
         log(f"{module}: NOT restored: {state_dir.file(APPLIED, module + '.json')} lacks the option {error}. Another "
