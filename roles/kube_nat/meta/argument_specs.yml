@@ -311,7 +311,11 @@ argument_specs:
           - After a successful run with O(kube_nat_state=present), save the options
             and the input of this task in O(kube_nat_state_dir). The node agent
             uses them to restore the rules after a reboot or a flush, see M(metal.nodenet.node_agent).
-          - With O(kube_nat_state=absent), delete what was saved.
+          - With O(kube_nat_state=absent), delete what was saved. With O(kube_nat_families),
+            the other family stays saved.
+          - With V(false), what an earlier task has saved stays, and the node agent
+            returns to it. If that would undo this task, the module warns, also
+            in check mode and if the rules do not change.
           - The task reports a change if the saved configuration changes, even if
             the rules do not.
         type: bool
