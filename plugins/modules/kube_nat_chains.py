@@ -27,7 +27,7 @@ description:
     no longer serve the service.
   - If an endpoint has several addresses, the first one is used, as the Kubernetes API defines.
   - The source ranges of a Service apply to its load-balancer addresses, not to its node ports.
-  - The module detects the kube-proxy options that the task does not set, from O(layout) to O(localhost_nodeports). It
+  - The module detects the kube-proxy options that the task does not set, from O(layout) to O(feature_gates). It
     asks the kube-proxy that runs on the node. If none answers, it uses the last-applied configuration
     (O(remember)), the rules on the node, the ConfigMap C(kube-system/kube-proxy) and the Node object in O(cluster), in
     this order. If no source provides an option, it has kube-proxy's default value. RV(detected) has the values and
@@ -184,6 +184,16 @@ options:
       - It has no effect in nftables mode. There, only a running kube-proxy can serve node ports on loopback addresses.
       - Detected by default, otherwise V(true).
     type: bool
+  feature_gates:
+    description:
+      - The feature gates of kube-proxy that change its rules, each with V(true) or V(false). For example,
+        C(AllowServiceExternalIPs) with V(false) gives the external IPs of Services no rules. C(docs/compatibility.md)
+        lists the gates. Other names are an error.
+      - Detected by default. Here, the ConfigMap comes before the last-applied configuration. RV(detected) has this
+        option only if a gate differs from its default.
+      - If you set this option, the gates that it does not name have the defaults of O(layout).
+    type: dict
+    version_added: 0.3.0
   tcp_be_liberal:
     description:
       - Whether connection tracking accepts TCP packets outside the window. If so, O(layout=1.29) and later have no rule

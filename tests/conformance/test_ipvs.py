@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig i
 from conformance.cases import Case, ipvs_recordings
 from support.audits import alarms, audit_request, audit_saved, changes_between, late_changes_explain, with_changes
 from support.cluster_api import TOKEN, api_server
+from support.gates import proxy_config
 from support.playbooks import run_playbook
 from support.saved_forms import pack_files
 
@@ -183,3 +184,15 @@ def test_the_playbooks_with_an_inventory_of_kubespray(tmp_path):
     assert "-w 0" in (tmp_path / ".nodenet/verify.html").read_text()
     run_playbook(tmp_path, "metal.nodenet.explain", nodenet_saves=".", nodenet_cluster_objects=saved.items,
                  source="10.244.1.9", service="default/web").failed("Answer: No", "table ipvs", "no real server")
+
+
+def test_external_ips_are_not_expected_with_their_gate_off(tmp_path):
+    saved = Saved(tmp_path, "r000")
+    saved.items.append(proxy_config(mode="ipvs", featureGates={"AllowServiceExternalIPs": False}))
+    assert "left-over" in alarms(saved.audit())
+    addresses = [address for item in saved.items for address in item.get("spec", {}).get("externalIPs", ())]
+    for path in tmp_path.glob("node1.*"):
+        lines = path.read_text().splitlines(True)
+        path.write_text("".join(line for line in lines if not any(address in line for address in addresses)
+                                and not re.match("-A KUBE-SERVICES .*-EXTERNAL-IP", line)))
+    assert alarms(saved.audit()) == {}

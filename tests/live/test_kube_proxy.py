@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 from conformance.cases import Case, all_cases
 from live.kube_proxy import NFTABLES, PROXIES, Proxy, configuration_of, kube_proxy
 from support.cluster_api import cluster_api
+from support.gates import GATE_CASES, NODE
 from support.node import Node, Result, node
 
 _CONVERGE_SECONDS = 30
@@ -75,3 +76,19 @@ def test_an_audit_beside_kube_proxy_finds_no_difference(case: Case, proxy: Proxy
                     assert {found["source"] for found in result["detected"].values()} == {"running kube-proxy"}
                     assert result["detected"]["layout"]["value"] == proxy.layout
                     assert "not_compared" not in result
+
+
+@pytest.mark.parametrize(("proxy", "gate"), [
+    pytest.param(proxy, gate, id=f"{'-'.join(proxy)}-{gate}") for proxy in PROXIES for gate, case in GATE_CASES.items()
+    if int(proxy.layout.partition(".")[2]) in case.defaults and gate != "MultiCIDRServiceAllocator"])
+def test_a_feature_gate_against_its_default(proxy: Proxy, gate: str, tmp_path: Path) -> None:
+    case = GATE_CASES[gate]
+    gates, objects = {gate: not case.defaults[int(proxy.layout.partition(".")[2])]}, [NODE, *case.objects]
+    with node() as one:
+        one.add_interface("eth0", ["192.0.2.11/24"])
+        with cluster_api(one, tmp_path / "pki") as api:
+            api.replace(objects)
+            with kube_proxy(one, proxy, tmp_path, "node1", featureGates=gates):
+                result = _audit(one, objects, "node1", tmp_path)
+    assert result["diff"] == []
+    assert result["detected"]["feature_gates"] == {"value": gates, "source": "running kube-proxy"}

@@ -19,10 +19,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.service_rules import desired_texts, deviations
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.services import ServiceComparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.window import States, Window
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import version_with_gates
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, read_cluster
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 
 #: With more services or extra texts, a node returns none. It is not just a few seconds ahead of the controller then.
 _MAX_SERVICES, _MAX_TEXTS = 500, 10000
@@ -41,6 +41,7 @@ class Unmatched(NamedTuple):
     objects: Sequence[Any]
     #: For each family that differs: what the node has, without the texts of the services that match.
     texts: Mapping[str, Sequence[str]]
+    feature_gates: Mapping[str, bool]
 
     def match(self, changes: Sequence[LogEntry], known: int, start: float) -> bool:
         """Return whether the texts are those of states since ``start``. The node had the first ``known`` changes."""
@@ -49,7 +50,7 @@ class Unmatched(NamedTuple):
             return False
         # Virtual servers do not name their service, so the node cannot name a new one.
         new = {service_of(change.value) for change in changes[known:] if change.kind == "Service" and change.value}
-        version = PROXY_VERSIONS[self.version]
+        version = version_with_gates(self.version, self.feature_gates)
         options = ProxyOptions(version, **self.options)
         services = [states for name, states in window.changing.items() if name in new or name in self.services]
 
@@ -105,7 +106,7 @@ def find_unmatched(comparison: ServiceComparison, window: Window) -> Unmatched |
             return None
         texts[family] = sorted((desired - lacking) | extra)
     return Unmatched(params.mode, params.scheduler, cluster.version.name, values, sorted(services),
-                     window.first_objects(services), texts)
+                     window.first_objects(services), texts, params.feature_gates or {})
 
 
 def _required(render: Callable[[Cluster], set[str]], cluster: Cluster, mixed: Mapping[str, States],

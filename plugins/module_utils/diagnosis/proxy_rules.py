@@ -15,11 +15,16 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause impo
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import OTHER_NODES, OUTSIDE
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED, drop_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, NODE_PORT
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import (
+    CLUSTER_IP,
+    EXTERNAL_IP,
+    NODE_PORT,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent, endpoint_of, refusal
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import LOCAL_POD
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN as UNKNOWN_SEVERITY
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import EXTERNAL_IPS_OFF
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import replacing_proxies
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe import describe_endpoint
@@ -54,6 +59,9 @@ def unknown_translation(exchange: Exchange, intent: Intent) -> Cause | None:
 def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
     """Return a cause if kube-proxy's rules refuse a request, or do not lead it to an endpoint."""
     view, branch, kind = intent.view, exchange.request.branch, intent.frontend_kind
+    if kind == EXTERNAL_IP and not view.options.version.serves_external_ips and not branch.original:
+        return Cause(EXTERNAL_IPS_OFF, "kube-proxy serves no external IP, because its feature gate "
+                     "AllowServiceExternalIPs is off")
     source = branch.with_original_source().packets.source
     if not exchange.works:
         drop, step = drop_of(exchange), exchange.deciding_step

@@ -10,11 +10,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypedDict
 
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import version_with_gates
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import MODES
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO, detected, option
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
 
+FEATURE_GATES = "feature_gates"
 _DETECT_LOCAL = {
     "mode": {"type": "str", "choices": ["cluster_cidr", "node_cidr", "bridge_interface", "interface_prefix"],
              "default": "cluster_cidr"},
@@ -50,6 +53,7 @@ class ProxyParams(ModuleOptions):
     random_fully: str = option("str", AUTO, choices=[AUTO, "enabled", "disabled"])
     nodeport_addresses: Sequence[str] = detected("list", [], elements="str")
     localhost_nodeports: bool = detected("bool", True)
+    feature_gates: Mapping[str, bool] | None = detected("dict", None)
     tcp_be_liberal: bool | None = option("bool")
     provide_mark_drop: bool = option("bool", False)
     allowed_external_ips: Sequence[str] | None = option("list", elements="str")
@@ -79,6 +83,11 @@ class ProxyParams(ModuleOptions):
                 isinstance(cidr, str) and re.fullmatch("[0-9a-f.:/-]+", cidr) for cidr in cidrs):
             raise ValueError(f"{damaged}: kept.service_cidrs is {short_repr(cidrs)}")
         return replace(self, localhost_gate=gate, kept_service_cidrs=cidrs)
+
+    @property
+    def proxy_version(self) -> ProxyVersion:
+        """The behaviour of the version ``layout`` with ``feature_gates``."""
+        return version_with_gates(self.layout, self.feature_gates or {})
 
     @property
     def pod_cidrs(self) -> Sequence[str]:

@@ -28,13 +28,18 @@ UNKNOWN_NODE = Code("unknown-node", ERROR, "the cluster has no Node of this name
 NODE_AS_EXTERNAL_IP = Code(
     "node-as-external-ip", NOTE, "a Service has the address of a node in `externalIPs`, and gets its port there",
     "Remove the address from the Service, unless that is intended")
+EXTERNAL_IPS_OFF = Code(
+    "external-ips-off", NOTE,
+    "a Service has `externalIPs`, but kube-proxy's feature gate `AllowServiceExternalIPs` is off",
+    "Give the Service a load balancer or a node port instead, or switch the gate on")
 
 
 def check_ports(ports: Sequence[ServicePort], nodes: Mapping[str, Node], endpoint_nodes: Collection[str],
                 options: ProxyOptions) -> list[Message]:
     """Return the warnings of all checks for the service ports of a family."""
     return [*(node_name_warnings(nodes, endpoint_nodes, options.node_name) if options.node_name else ()),
-            *_shared_frontends(ports), *_misused_external_ips(nodes, ports, options), *_shared_node_ports(ports)]
+            *_shared_frontends(ports), *_misused_external_ips(nodes, ports, options), *_shared_node_ports(ports),
+            *_refused_external_ips(ports)]
 
 
 def node_name_warnings(nodes: Mapping[str, Node], endpoint_nodes: Collection[str],
@@ -87,6 +92,15 @@ def allowed_external_ips(ports: Sequence[ServicePort],
             port = port._replace(external_ips=allowed)
         kept.append(port)
     return kept, warnings
+
+
+def _refused_external_ips(ports: Sequence[ServicePort]) -> Iterator[Message]:
+    """Yield one note for all Services whose external IPs get no rules because of the feature gate."""
+    names = list(dict.fromkeys(_service(port) for port in ports if port.refused_external_ips))
+    if names:
+        more = f" and {len(names) - _SHOWN} more" if len(names) > _SHOWN else ""
+        yield EXTERNAL_IPS_OFF.message("spec.externalIPs get no rules, because the feature gate "
+                                       f"AllowServiceExternalIPs is off: {', '.join(names[:_SHOWN])}{more}")
 
 
 def _shared_frontends(ports: Sequence[ServicePort]) -> Iterator[str]:

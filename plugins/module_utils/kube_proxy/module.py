@@ -34,7 +34,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY, ProxyOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
@@ -76,7 +75,7 @@ def cluster_for(params: ProxyParams, objects: Sequence[Any] | None, warnings: li
         warnings += find_mistakes(objects)
     elif objects is None:
         objects = read_input(source, warnings)
-    cluster = read_cluster(objects, PROXY_VERSIONS[params.layout])
+    cluster = read_cluster(objects, params.proxy_version)
     warnings += _check_kinds(objects, source, params.allow_empty)
     if source is None and params.endpoint_slices is None and any(cluster.ports.values()):
         warnings.append("endpoint_slices is not set, so all services reject connections. Set it to [] if you want that")
@@ -139,7 +138,7 @@ def review(found: Detection[ProxyParams], context: RunContext, plans: Sequence[D
 
 
 def _kept(params: ProxyParams, plan: DataplanePlan) -> dict[str, Any]:
-    return mode_named(params.mode).kept_in(plan, PROXY_VERSIONS[params.layout])
+    return mode_named(params.mode).kept_in(plan, params.proxy_version)
 
 
 def _observed_changes(params: ProxyParams, node: NodeState,

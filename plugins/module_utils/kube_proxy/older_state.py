@@ -38,7 +38,10 @@ def is_older_state(change: PlannedChange) -> bool:
              if _no_endpoints(rule)}
     used = {target_of(rule) for rules in nat.values() for rule in rules}
     # kube-proxy has no chains that no rule leads to, except for a while in large clusters.
-    unused = any(name in nat and name not in used for name in desired if name.startswith(chain_names.SERVICE_PREFIXES))
+    unused = {name for name in desired if name.startswith(chain_names.SERVICE_PREFIXES) and name in nat} - used
+    if unused:
+        # The exception is the chain for external IPs that a feature gate refuses. The desired rules have it, too.
+        unused &= {target_of(rule) for chain in desired.values() for rule in chain.rules}
     return not unused and all(_is_older_table(table, kept, used) for table in change.plan.tables)
 
 

@@ -18,9 +18,8 @@ from dataclasses import dataclass, replace
 
 _HEADLESS_LABEL = "service.kubernetes.io/headless"
 PROXY_NAME_LABEL = "service.kubernetes.io/service-proxy-name"
-#: The feature gate for node ports on loopback addresses in nftables mode.
-LOCALHOST_GATE = "KubeProxyNFTablesLocalhostNodePorts"
 _HINTS_ANNOTATION = "service.kubernetes.io/topology-aware-hints"
+HINTS_ANNOTATIONS = (_HINTS_ANNOTATION, "service.kubernetes.io/topology-mode")
 
 
 @dataclass(frozen=True)
@@ -87,11 +86,21 @@ class ProxyVersion:
     nftables_early_filters: bool
     #: The default of the feature gate ``LOCALHOST_GATE``. None if the version does not have it.
     nftables_localhost_gate: bool | None
+    #: Only a gate in ``gates.py`` switches these off: rules for ``externalIPs``, the field ``internalTrafficPolicy``,
+    #: and ServiceCIDR objects.
+    serves_external_ips: bool = True
+    internal_traffic_policy: bool = True
+    reads_service_cidrs: bool = True
 
     @property
     def minor(self) -> str:
         """The minor version, such as ``1.33``."""
         return ".".join(self.name.split(".")[:2])
+
+    @property
+    def minor_number(self) -> int:
+        """The number of the minor version, such as 33."""
+        return int(self.name.split(".")[1])
 
     @property
     def patches(self) -> range:
@@ -102,7 +111,7 @@ class ProxyVersion:
     @property
     def keeps_terminating_flows(self) -> bool:
         """Whether UDP flows to a terminating endpoint that still serves stay until it is gone. This changes no rule."""
-        return int(self.minor.partition(".")[2]) >= 30
+        return self.minor_number >= 30
 
 
 _V1_24 = ProxyVersion(
@@ -143,7 +152,7 @@ _V1_26 = replace(_V1_25, name="1.26", proxy_terminating_endpoints=True, localhos
 _V1_27 = replace(
     _V1_26,
     name="1.27",
-    hints_annotations=(_HINTS_ANNOTATION, "service.kubernetes.io/topology-mode"),
+    hints_annotations=HINTS_ANNOTATIONS,
     hints_annotation_values=None,
     owns_kube_firewall=True,
     firewall_chains_end_with_comment=True,

@@ -22,10 +22,21 @@ def _with_native_tables(old: Content) -> Content:
     return old
 
 
+def _with_feature_gates(old: Content) -> Content:
+    """Return a last-applied configuration with the default gates. They were not detected, so no run inherits them."""
+    if old.get("module") != "kube_nat_chains" or not isinstance(old.get("params"), dict):
+        return old
+    explicit = old.get("explicit")
+    return {**old, "params": {**old["params"], "feature_gates": {}},
+            "explicit": sorted([*explicit, "feature_gates"]) if isinstance(explicit, list) else explicit}
+
+
 # The state directory of a node.
 #: Version 3 adds Calico's dataplane ``nftables``, and the markers for its sets.
 #: Version 4 adds ``kept``. It is empty for older files, until their module runs again.
-LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied, dict, lambda old: {**old, "kept": {}}])
+#: Version 5 adds the option ``feature_gates``.
+LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied, dict, lambda old: {**old, "kept": {}},
+                                                     _with_feature_gates])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [version_1.rollback_snapshot, lambda old: {**old, "calico": {}}])
 GUARD_RECORD = Format("guard record")

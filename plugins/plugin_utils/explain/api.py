@@ -105,6 +105,10 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
             for kind in ("FelixConfiguration", "BGPConfiguration") if is_calico else ():
                 reader.if_allowed(kind)
             (_read_address if names.target.address else _read_name)(reader, names.target)
+            if any((item.get("spec") or {}).get("externalIPs") for item in reader.items):
+                # It tells whether kube-proxy serves them.
+                with suppress(Forbidden):
+                    reader.select("ConfigMap", field_selector=RESOURCES["ConfigMap"].field_selector)
             if names.pod:
                 reader.pods(names.pod_namespace, f"metadata.name={names.pod}")
             elif names.address:

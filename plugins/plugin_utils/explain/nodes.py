@@ -19,6 +19,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import configured_gates
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import version_with_gates
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import mode_of_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, options_for
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, MODES
@@ -28,7 +31,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.net
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
 
-_CHECKED_OPTIONS = ("mode", "backend", "detect_local", "masquerade_all", "nodeport_addresses")
+_CHECKED_OPTIONS = ("mode", "backend", "detect_local", "masquerade_all", "nodeport_addresses", "feature_gates")
 
 
 class OpenedNode(NamedTuple):
@@ -63,13 +66,17 @@ def open_node(question: Question, node: str, state: NodeState, given: ProxyParam
     context, findings = audit_context(params, (), state, PROXY_CHAINS), []
     try:
         detected = Comparison(KUBE_NAT_CHAINS, params, ()).detect(context).params
-        options = options_for(detected, question.cluster, context)
+        gates = detected.feature_gates
+        if not gates and given.feature_gates is None and ask_proxy(state) is None:
+            gates = configured_gates(question.objects)
+        cluster = question.cluster._replace(version=version_with_gates(params.layout, gates or {}))
+        options = options_for(detected, cluster, context)
     except (NetfilterError, ValueError) as error:
         # The trace needs no options, because it follows the current rules.
         findings.append(NOT_DIAGNOSED.finding(f"the options of kube-proxy could not be checked: {error}"))
-        detected, options = params, options_for(params, question.cluster, context)
+        detected, cluster, options = params, question.cluster, options_for(params, question.cluster, context)
     mode = detected.mode if detected.mode in (*MODES, IPVS) else mode_of_rules(state).name
-    view, notes = read_view(context, mode, question.frontend.family, question.cluster, options,
+    view, notes = read_view(context, mode, question.frontend.family, cluster, options,
                             [*question.pools, *_routed_to_nodes(question, state), *_named_pods(question)],
                             objects=question.objects)
     return OpenedNode(view, [*notes, *missing_parts(state, view.rules)], [*findings, *node_findings(context, mode)])

@@ -8,10 +8,12 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import is_proxy_config
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import pool_networks
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, Node
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.addresses import node_at, to_address, to_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.destination import (
     AskedFrontend,
@@ -44,7 +46,7 @@ class Question(NamedTuple):
     #: The networks of Calico's pools, if the input has them.
     pools: Sequence[str]
     notes: Sequence[str]
-    #: See ``NodeView.objects``.
+    #: See ``NodeView.objects``. The ConfigMap of kube-proxy is there, too.
     objects: Sequence[Any] = ()
     workloads: AskedWorkloads = AskedWorkloads()
 
@@ -99,7 +101,8 @@ def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "
                                    endpoints={**cluster.endpoints, first.family: {first.service.key: endpoints}})
     return Question(source, destination, {endpoint.target: endpoint for endpoint in endpoints}, cluster,
                     pool_networks(raw for raw in items if isinstance(raw, dict)), notes,
-                    [raw for raw in items if isinstance(raw, dict) and raw.get("kind") in _NETWORK_KINDS],
+                    [*(raw for raw in items if isinstance(raw, dict) and raw.get("kind") in _NETWORK_KINDS),
+                     *reduce_objects(list(filter(is_proxy_config, items)))],
                     asked_workloads(items, source, destination, notes))
 
 

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 import yaml
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import EXTERNAL_IPS_GATE
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import Checks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import (
     Endpoint,
@@ -126,6 +127,8 @@ class ServiceChecks:
         for frontend in _frontends(service, self._node):
             if _protocol(frontend.spec) not in ("TCP", "UDP"):
                 left_out["ports that are neither TCP nor UDP"].add(f"{name} {frontend.spec['port']}")
+            elif frontend.kind == _EXTERNAL_IP and not self._serves_external_ips():
+                left_out[f"external IPs, because the feature gate {EXTERNAL_IPS_GATE} is off"].add(name)
             elif self._uses[frontend.to] > 1:
                 left_out["addresses and ports that several Services have"].add(frontend.to)
             elif frontend.kind == _CLUSTER_IP:
@@ -191,11 +194,19 @@ class ServiceChecks:
         # In a blocked range, the rule of Calico can come before that of the Service.
         return {"blocked" if is_in(frontend.address, self._network.blocked) else how: True}
 
+    def _proxy_configuration(self) -> Any:
+        return next((yaml.safe_load(value(item, "data", "config.conf") or "")
+                     for item in self._export.kinds["ConfigMap"] if name_of(item) == "kube-system/kube-proxy"), None)
+
+    def _serves_external_ips(self) -> bool:
+        gates = value(self._node.variables, "kube_nat_feature_gates")
+        if gates is None:
+            gates = value(self._proxy_configuration(), "featureGates")
+        return str(value(gates, EXTERNAL_IPS_GATE)).lower() != "false"
+
     def _may_masquerade_pods(self) -> bool:
         """Return whether the user's configuration lets endpoints see another address than that of the client pod."""
-        configuration = next((yaml.safe_load(value(item, "data", "config.conf") or "")
-                              for item in self._export.kinds["ConfigMap"]
-                              if name_of(item) == "kube-system/kube-proxy"), None)
+        configuration = self._proxy_configuration()
         detection = (value(self._node.variables, "kube_nat_detect_local", "mode")
                      or value(configuration, "detectLocalMode"))
         masquerade_all = any(value(configuration, mode, "masqueradeAll") for mode in ("iptables", "nftables"))

@@ -404,3 +404,15 @@ argument_specs:
           - iptables
           - nftables
         default: auto
+      kube_nat_feature_gates:
+        description:
+          - The feature gates of kube-proxy that change its rules, each with V(true)
+            or V(false). For example, C(AllowServiceExternalIPs) with V(false) gives
+            the external IPs of Services no rules. C(docs/compatibility.md) lists
+            the gates. Other names are an error.
+          - Detected by default. Here, the ConfigMap comes before the last-applied
+            configuration. C(detected) has this option only if a gate differs from
+            its default.
+          - If you set this option, the gates that it does not name have the defaults
+            of O(kube_nat_layout).
+        type: dict

@@ -32,7 +32,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
     health_checks,
     read_namespaces,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.memo import Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
@@ -148,7 +147,7 @@ class ModuleUpdater:
         if not isinstance(params, ProxyParams):
             return MODULES[self._module].build(params, [*chain(*namespaces.values()), *markers(objects)], context)
         self._memo.start_round()
-        cluster = read_namespaces(namespaces, PROXY_VERSIONS[params.layout], self._memo)
+        cluster = read_namespaces(namespaces, params.proxy_version, self._memo)
         self._health_checks = (health_checks(cluster, node_name_of(params.node_name)),
                                health_check_addresses(params, cluster, context))
         return provider_for(params, cluster, [], context, self._memo)

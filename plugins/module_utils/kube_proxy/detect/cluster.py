@@ -14,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import is_proxy_config
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.configuration import (
     LOCALHOST_CIDRS,
-    gate_in_configuration,
+    gates_in_configuration,
     options_in_configuration,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import Source, source_with_version
@@ -77,11 +77,11 @@ def configured_mode(objects: Iterable[Any]) -> str:
     return ""
 
 
-def configured_gate(objects: Iterable[Any]) -> bool | None:
-    """Return the feature gate ``LOCALHOST_GATE`` in the ConfigMap ``kube-system/kube-proxy``; None if it is not set."""
+def configured_gates(objects: Iterable[Any]) -> dict[str, bool] | None:
+    """Return the feature gates in the ConfigMap ``kube-system/kube-proxy``; None if there is no such ConfigMap."""
     for item in filter(is_proxy_config, objects):
         with suppress(ValueError, TypeError):
-            return gate_in_configuration(json.loads(_field(item, "data", PROXY_CONFIG_KEY)))
+            return gates_in_configuration(json.loads(_field(item, "data", PROXY_CONFIG_KEY)))
     return None
 
 

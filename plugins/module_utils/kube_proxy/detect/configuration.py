@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import LOCALHOST_GATE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import GATE_NAMES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 
 _MODES = {"ClusterCIDR": "cluster_cidr", "NodeCIDR": "node_cidr", "BridgeInterface": "bridge_interface",
@@ -53,11 +53,14 @@ def options_in_configuration(configuration: Mapping[str, Any]) -> dict[str, Any]
     }
 
 
-def gate_in_configuration(configuration: Any) -> bool | None:
-    """Return the value of the feature gate ``LOCALHOST_GATE``; None if the configuration does not set it."""
-    gates = _lower_keys(configuration).get("featuregates") if isinstance(configuration, dict) else None
-    value = gates.get(LOCALHOST_GATE.lower()) if isinstance(gates, dict) else None
-    return value if isinstance(value, bool) else None
+def gates_in_configuration(configuration: Mapping[str, Any]) -> dict[str, bool]:
+    """Return those ``featureGates`` that change rules. Raises ``ValueError`` for an invalid configuration."""
+    if not isinstance(configuration, dict):
+        raise ValueError("the configuration is not a mapping")
+    gates = _lower_keys(configuration).get("featuregates")
+    if not isinstance(gates, dict):
+        return {}
+    return {name: gates[name.lower()] for name in GATE_NAMES if isinstance(gates.get(name.lower()), bool)}
 
 
 def _of_ipvs(fields: Mapping[str, Any]) -> dict[str, Any]:

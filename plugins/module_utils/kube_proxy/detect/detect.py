@@ -15,7 +15,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects, node_name_of
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Message
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import FEATURE_GATES, ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
     NODE_OBJECT,
     PROXY_CONFIG,
@@ -23,12 +23,16 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cl
     configured_mode,
     node_addresses,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.gates import with_gates
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.localhost import detect_gate
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.newer import with_newer_version
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
     DEFAULTS,
+    LAST_APPLIED,
     LAYOUT,
+    RULES,
+    RUNNING,
     Source,
     combine,
     layout_of,
@@ -50,8 +54,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.option_table import 
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
 
-_RUNNING = "running kube-proxy"
-_RULES = "rules on the node"
 PROXY_SILENT = Code("proxy-silent", WARNING, "kube-proxy does not answer on its metrics address",
                     "Check whether kube-proxy hangs")
 
@@ -63,13 +65,16 @@ def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     found = _detect(params, context, earlier, objects)
     if params.has_desired_state and not found.not_compared:
         knows_version = params.layout != AUTO or (found.detected or {})[LAYOUT]["source"] == NODE_OBJECT
+        found = with_gates(found, context, earlier)
         inherited = found.params.with_kept(earlier.params)
         gate = detect_gate(inherited, context.node, found.objects or (), knows_version)
         found = replace(found, params=replace(inherited, localhost_gate=gate))
+    explicit = [name for name in (LAYOUT, *DEFAULTS) if name not in open_options(params)]
+    if FEATURE_GATES not in params.unset:
+        explicit.append(FEATURE_GATES)
     return replace(
-        found, table=mode_named(found.params.mode).table,
-        explicit=[name for name in (LAYOUT, *DEFAULTS) if name not in open_options(params)],
-        adopted=[name for name, one in (found.detected or {}).items() if one["source"] == _RUNNING])
+        found, table=mode_named(found.params.mode).table, explicit=explicit,
+        adopted=[name for name, one in (found.detected or {}).items() if one["source"] == RUNNING])
 
 
 def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
@@ -89,7 +94,7 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     if running and not params.takeover and running.mode not in ("", *_accepted_modes(params)):
         return Detection(params, {}, not_compared=_other_mode(running.mode, mode_named(params.mode).name))
     sources = _last_applied(earlier.params) if running is None else [
-        source_with_version(_RUNNING, {**running.options, "mode": running.mode}, running.version, warnings)]
+        source_with_version(RUNNING, {**running.options, "mode": running.mode}, running.version, warnings)]
     silent = []
     if processes and names and not sources:
         silent.append(PROXY_SILENT.message(
@@ -100,10 +105,10 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         objects = cluster_objects(params, objects, warnings)
     if processes and not sources and mode_of_rules(node).table:
         # This node may have another mode than the ConfigMap. In iptables mode, kube-proxy deletes the table.
-        sources.append(Source(_RULES, {"mode": mode_of_rules(node).name}))
+        sources.append(Source(RULES, {"mode": mode_of_rules(node).name}))
     mode, origin = _find_mode(params, sources, objects or (), node)
     if not is_complete:
-        found = Source(_RULES, *mode.read_options(context)) if params.state == "present" else Source(_RULES, {})
+        found = Source(RULES, *mode.read_options(context)) if params.state == "present" else Source(RULES, {})
         if not processes:
             # These rules may be our own.
             found = found.without(earlier.explicit)
@@ -129,7 +134,7 @@ def _find_mode(params: ProxyParams, sources: Sequence[Source], objects: Sequence
     for source in (*sources, configuration):
         if source.options.get("mode") in MODES:
             return WRITABLE_MODES[source.options["mode"]], source.name
-    return mode_of_rules(node), _RULES
+    return mode_of_rules(node), RULES
 
 
 def _detect_saved(params: ProxyParams, names: Sequence[str], context: RunContext,
@@ -146,7 +151,7 @@ def _detect_saved(params: ProxyParams, names: Sequence[str], context: RunContext
     if advice or name not in WRITABLE_MODES:
         reason = f"kube-proxy runs in {name} mode on this node, so there are no iptables rules to compare"
         return Detection(params, {}, not_compared=f"{reason}. {advice}" if advice else reason)
-    found = Source(_RULES, *mode.read_options(context))
+    found = Source(RULES, *mode.read_options(context))
     params = replace(params, mode=name)
     if params.node_addresses is None:
         # A Node object may lack addresses. kube-proxy accepts node ports only on addresses that the node has.
@@ -184,7 +189,7 @@ def _last_applied(params: Mapping[str, Any]) -> list[Source]:
     if not params:
         return []
     options = {"mode": params.get("mode", IPTABLES), **{name: params[name] for name in DEFAULTS if name in params}}
-    return [Source("last-applied configuration", options, [one for one in PROXY_VERSIONS if one == params.get(LAYOUT)])]
+    return [Source(LAST_APPLIED, options, [one for one in PROXY_VERSIONS if one == params.get(LAYOUT)])]
 
 
 def _other_mode(mode: str, wanted: str) -> str:

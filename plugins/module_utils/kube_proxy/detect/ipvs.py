@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cl
     configured_mode,
     node_addresses,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.gates import with_gates
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.newer import with_newer_version
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import (
     detect_local_of,
@@ -82,7 +83,7 @@ def detect_ipvs(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     version = PROXY_VERSIONS[params.layout].minor
     detection = Detection(params, detected, [*warnings, *conflicts], objects=objects, not_compared=(
         f"kube-proxy {version} runs in ipvs mode on this node. That is supported since {_FIRST}" * (version < _FIRST)))
-    return with_newer_version(detection, sources, node)
+    return with_gates(with_newer_version(detection, sources, node), context, earlier)
 
 
 def _looks_like_ipvs(context: RunContext, earlier: EarlierRuns, objects: Sequence[Any]) -> bool:

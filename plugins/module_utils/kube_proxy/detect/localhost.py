@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Finds out whether the feature gate ``KubeProxyNFTablesLocalhostNodePorts`` is on.
 
-It is no option of the module. Without kube-proxy, its rules only reject connections to ports on which nothing listens.
-So a table gets or loses them only if a running kube-proxy says so.
+Without kube-proxy, its rules only reject connections to ports on which nothing listens. So a table gets or loses them
+only if the task or a running kube-proxy says so.
 """
 
 from __future__ import annotations
@@ -14,9 +14,10 @@ from contextlib import suppress
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import configured_gate
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import configured_gates
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import supported_versions
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import LOCALHOST_GATE, gate_value
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import (
     LOCALHOST_REJECT_PREFIX,
     TABLE,
@@ -33,18 +34,20 @@ def detect_gate(params: ProxyParams, node: NodeState, objects: Sequence[Any], kn
 
     ``knows_version``: ``params.layout`` is more than a guess.
     """
-    default, running = PROXY_VERSIONS[params.layout].nftables_localhost_gate, ask_proxy(node)
+    version, running = PROXY_VERSIONS[params.layout], ask_proxy(node)
+    default = version.nftables_localhost_gate
     if default is None:
         return False
-    if running and running.localhost_gate is not None:
-        return running.localhost_gate
+    for gates in (params.feature_gates or {}, running.gates if running else {}):
+        if (value := gate_value(LOCALHOST_GATE, gates, version)) is not None:
+            return value
     for name in supported_versions(running.version, []) if running else ():
         return bool(PROXY_VERSIONS[name].nftables_localhost_gate)
     if TABLE in node.table_names():
         return None
     if params.localhost_gate is not None:
         return params.localhost_gate
-    configured = configured_gate(objects)
+    configured = gate_value(LOCALHOST_GATE, configured_gates(objects) or {}, version)
     return default and knows_version if configured is None else configured
 
 

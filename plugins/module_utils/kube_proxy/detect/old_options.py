@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import FEATURE_GATES, ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
     DEFAULTS,
@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.so
     supported_versions,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import contradicts
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import changed_gates
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import WRITABLE_MODES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
@@ -47,6 +48,9 @@ def _of_running_proxy(params: ProxyParams, node: NodeState) -> dict[str, tuple[A
         return {}
     changes = {name: (value, getattr(params, name)) for name, value in running.options.items()
                if name in DEFAULTS and value != getattr(params, name)}
+    gates = changed_gates(running.gates, PROXY_VERSIONS[params.layout])
+    if gates != changed_gates(params.feature_gates or {}, PROXY_VERSIONS[params.layout]):
+        changes[FEATURE_GATES] = gates, params.feature_gates
     for version in supported_versions(running.version, []):
         if PROXY_VERSIONS[version].minor != PROXY_VERSIONS[params.layout].minor:
             changes[LAYOUT] = version, params.layout

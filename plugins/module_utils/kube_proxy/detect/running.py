@@ -10,15 +10,15 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
 from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.configuration import (
-    gate_in_configuration,
+    gates_in_configuration,
     options_in_configuration,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import LOCALHOST_GATE
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import GATES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
     PROXY_PROGRAMS,
     OtherProgram,
@@ -44,7 +44,8 @@ _metrics_field = re.compile(r"""^\s*"?metricsBindAddress"?:\s*["']?([0-9A-Za-z.:
 _build = re.compile(r'^kubernetes_build_info\{[^}]*git_version="(v[1-9][^"]*)"', re.MULTILINE).search
 _synced = re.compile(r"^kubeproxy_sync_proxy_rules_last_timestamp_seconds(?:\{.*\})? (\S+)", re.MULTILINE).findall
 _counter = re.compile(r"^kubeproxy_iptables_(\w+)_packets_total (\S+)", re.MULTILINE).findall
-_gate = re.compile(rf'^kubernetes_feature_enabled\{{[^}}]*name="{LOCALHOST_GATE}"[^}}]*\}} ([01])', re.MULTILINE).search
+_gates = re.compile(rf'^kubernetes_feature_enabled\{{[^}}]*name="({"|".join(GATES)})"[^}}]*\}} ([01])',
+                    re.MULTILINE).findall
 #: The pages of kube-proxy by path, and the node's name on its command line.
 PROXY_ANSWERS: Part[dict[str, str]] = Part("kube-proxy", "answers of kube-proxy", from_json=dict, unknown={},
                                            read=lambda node: _ask(node.programs(PROXY_PROGRAMS)))
@@ -61,8 +62,8 @@ class RunningProxy(NamedTuple):
     options: dict[str, Any]
     #: The name that it was told to use instead of the host name; empty if there is none.
     node_name: str
-    #: The feature gate ``LOCALHOST_GATE``; None if neither metrics nor configuration name it.
-    localhost_gate: bool | None = None
+    #: The feature gates that its metrics or its configuration name. Only the metrics include its command line.
+    gates: Mapping[str, bool] = {}
 
 
 def ask_proxy(node: NodeState) -> RunningProxy | None:
@@ -72,9 +73,9 @@ def ask_proxy(node: NodeState) -> RunningProxy | None:
         configuration = json.loads(answers["/configz"])[_GROUP]
         options = options_in_configuration(configuration)
         name = answers["name"] or configuration.get("hostnameOverride") or configuration.get("HostnameOverride") or ""
-        gate = _gate(answers["/metrics"])
+        measured = {gate: value == "1" for gate, value in _gates(answers["/metrics"])}
         return RunningProxy(answers["/proxyMode"].strip().lower(), version_in_metrics(answers["/metrics"]), options,
-                            str(name).strip().lower(), gate[1] == "1" if gate else gate_in_configuration(configuration))
+                            str(name).strip().lower(), {**gates_in_configuration(configuration), **measured})
     return None
 
 
@@ -102,7 +103,7 @@ def _ask(programs: Sequence[OtherProgram]) -> dict[str, str]:
                     pages[path] = _get(host, port, path)
         if "/metrics" in pages:
             used = [line for line in pages["/metrics"].splitlines()
-                    if _build(line) or _synced(line) or _counter(line) or _gate(line)]
+                    if _build(line) or _synced(line) or _counter(line) or _gates(line)]
             names = [found[1] for found in map(_name_flag, map(_command_line, programs)) if found]
             return {**pages, "/metrics": "\n".join(used), "name": names[0] if names else ""}
     return {}

@@ -9,14 +9,17 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import FEATURE_GATES, ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
 
 LAYOUT = "layout"
-#: The other detected options, with their defaults.
-DEFAULTS = {name: entry.default for name, entry in ProxyParams.table().items() if entry.is_detected}
+#: The other detected options, with their defaults. ``gates.py`` finds the feature gates.
+DEFAULTS = {name: entry.default for name, entry in ProxyParams.table().items()
+            if entry.is_detected and name != FEATURE_GATES}
+#: The names of the sources on the node.
+RUNNING, LAST_APPLIED, RULES = "running kube-proxy", "last-applied configuration", "rules on the node"
 _DEFAULT = "default"
 _MINORS = [name for name, version in PROXY_VERSIONS.items() if not version.patches]
 NEWEST_MINOR = int(_MINORS[-1].partition(".")[2])

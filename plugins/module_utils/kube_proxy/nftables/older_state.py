@@ -73,7 +73,8 @@ def is_older_table(plan: TablePlan) -> bool:
             and _rejects_own_node_ports(before)
             and _has_older_hairpins(before, after, old.values(), new.values())
             and all(port == new.get(name)
-                    or (_is_complete(port, before) and (name not in new or _is_same_service(port, new[name])))
+                    or (_is_complete(port, before, new.get(name))
+                        and (name not in new or _is_same_service(port, new[name])))
                     for name, port in old.items()))
 
 
@@ -141,10 +142,17 @@ def _without_endpoints(chain: str, rules: Sequence[str]) -> list[str]:
 
 # --- a service port in the older state ---
 
-def _is_complete(port: _Port, table: NftTable) -> bool:
-    """Return whether a service port has all elements, chains and sets that kube-proxy writes, and no others."""
-    used = {target for texts in (port.served.values(), port.restricted.values(), *port.chains.values())
+def _used_chains(port: _Port) -> set[str]:
+    return {target for texts in (port.served.values(), port.restricted.values(), *port.chains.values())
             for text in texts for target in _targets(text)}
+
+
+def _is_complete(port: _Port, table: NftTable, desired: _Port | None) -> bool:
+    """Return whether a service port has all elements, chains and sets that kube-proxy writes, and no others."""
+    used = _used_chains(port)
+    if desired:
+        # Nothing leads to the chain for external IPs that a feature gate refuses.
+        used |= (desired.chains.keys() - _used_chains(desired)) & port.chains.keys()
     affinity_sets = {_affinity_set(name) for name in port.chains if name.startswith("endpoint-")}
     return (used == port.chains.keys() and (not port.affinity_sets or port.affinity_sets == affinity_sets)
             and all(_is_complete_frontend(key, port, table) for key in port.frontends)

@@ -99,7 +99,7 @@ def read_cluster(objects: Iterable[object], version: ProxyVersion, memo: Memo = 
     cidrs = tuple(network for raw in raws["ServiceCIDR"]
                   for network in _read_service_cidr(ProxyObject("ServiceCIDR", raw, warnings, namespaced=False)))
     return Cluster(version, nodes, {family: tuple(ports[family]) for family in FAMILIES}, endpoints, endpoint_nodes,
-                   tuple(dict.fromkeys(warnings)), service_cidrs=cidrs)
+                   tuple(dict.fromkeys(warnings)), service_cidrs=cidrs if version.reads_service_cidrs else ())
 
 
 def read_namespaces(objects: Mapping[str, Sequence[object]], version: ProxyVersion, memo: Memo) -> Cluster:

@@ -54,6 +54,8 @@ class ServicePort(NamedTuple):
     hints_enabled: bool
     #: Pods resolve names through this port.
     is_cluster_dns: bool = False
+    #: The external IPs that get no rules because of a feature gate. They are not in ``external_ips``.
+    refused_external_ips: tuple[str, ...] = ()
 
     @property
     def is_essential(self) -> bool:
@@ -62,8 +64,8 @@ class ServicePort(NamedTuple):
 
     @property
     def externally_accessible(self) -> bool:
-        """Whether the service port has a frontend besides its cluster IP."""
-        return bool(self.node_port or self.load_balancer_vips or self.external_ips)
+        """Whether the service port has a frontend besides its cluster IP. kube-proxy also counts refused ones."""
+        return bool(self.node_port or self.load_balancer_vips or self.external_ips or self.refused_external_ips)
 
     @property
     def uses_cluster_endpoints(self) -> bool:
@@ -105,7 +107,7 @@ def read_service(item: ProxyObject, version: ProxyVersion) -> dict[str, list[Ser
         return {}
     frontends = _frontends(item, spec, version)
     affinity = _affinity_seconds(item, spec)
-    internal_local = _is_local(item, spec, "internalTrafficPolicy")
+    internal_local = _is_local(item, spec, "internalTrafficPolicy") and version.internal_traffic_policy
     external_local = _is_local(item, spec, "externalTrafficPolicy") and (
         kind != "ClusterIP" or (version.external_ips_follow_external_policy and bool(spec.get("externalIPs"))))
     health_check = item.port(spec, "healthCheckNodePort", "spec.healthCheckNodePort")
@@ -116,9 +118,11 @@ def read_service(item: ProxyObject, version: ProxyVersion) -> dict[str, list[Ser
     service_ports: dict[str, list[ServicePort]] = {}
     for family, cluster_ip in cluster_ips.items():
         external_ips, vips, source_ranges = _of_family(item, frontends, family, version)
+        served, refused = (external_ips, ()) if version.serves_external_ips else ((), external_ips)
         service_ports[family] = [
-            ServicePort(key, name, cluster_ip, port, node_port, external_ips, vips, source_ranges, affinity,
-                        internal_local, external_local, health_check, hints, port == _DNS_PORT and _is_dns(item))
+            ServicePort(key, name, cluster_ip, port, node_port, served, vips, source_ranges, affinity,
+                        internal_local, external_local, health_check, hints, port == _DNS_PORT and _is_dns(item),
+                        refused)
             for key, name, port, node_port in ports
         ]
     return service_ports

@@ -1,0 +1,125 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds the value of the option ``feature_gates``, once the version is known.
+
+A running kube-proxy tells all gates. Without one, a gate has the value of the ConfigMap, else that of the last-applied
+configuration. Unlike for other options, the ConfigMap comes first: a gate that an administrator switches off there must
+reach nodes whose rules the collection has written. The rules tell only one gate, and only if nothing else is known.
+"""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Iterator, Mapping
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import FEATURE_GATES, ProxyParams
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
+    PROXY_CONFIG,
+    configured_gates,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
+    LAST_APPLIED,
+    RULES,
+    RUNNING,
+    Source,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import (
+    EXTERNAL_IPS_GATE,
+    GATE_NAMES,
+    GATES,
+    LOCALHOST_GATE,
+    gate_value,
+    is_on_by_default,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS, ProxyVersion
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
+
+_SWITCHES = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
+
+
+def with_gates(detection: Detection[ProxyParams], context: RunContext, earlier: EarlierRuns) -> Detection[ProxyParams]:
+    """Return the detection with the gates that differ from their defaults. Raises ``ValueError``."""
+    params, objects, warnings = detection.params, detection.objects, list[str]()
+    version = PROXY_VERSIONS[params.layout]
+    if FEATURE_GATES not in params.unset:
+        given = _checked(params.feature_gates)
+        return replace(detection, params=replace(params, feature_gates=given),
+                       warnings=[*detection.warnings, *_locked(given, version)])
+    running = ask_proxy(context.node)
+    sources = []
+    if running:
+        sources.append(Source(RUNNING, running.gates))
+    else:
+        inherited = None if params.saves else earlier.params.get(FEATURE_GATES)
+        # A repeated run must not need to read the cluster.
+        if inherited is None or not _has_applied_cluster(params, earlier):
+            objects = cluster_objects(params, objects, warnings)
+        configured = configured_gates(objects or ())
+        if configured is not None:
+            sources.append(Source(PROXY_CONFIG, configured))
+        if inherited is not None:
+            sources.append(Source(LAST_APPLIED, _checked(inherited)))
+    if not sources and FEATURE_GATES not in earlier.explicit and _rules_lack_external_ips(params, objects, context):
+        sources.append(Source(RULES, {EXTERNAL_IPS_GATE: False}))
+        warnings.append(f"{FEATURE_GATES}: the rules on the node are those of {EXTERNAL_IPS_GATE}: false, so this "
+                        f"value is used. Set {FEATURE_GATES} if that is wrong")
+    changed = list(_changed_gates(sources, version))
+    gates = {name: value for name, value, _origin in changed}
+    detected = detection.detected
+    if changed:
+        origins = " and ".join(dict.fromkeys(origin for _name, _value, origin in changed))
+        detected = {**(detected or {}), FEATURE_GATES: {"value": gates, "source": origins}}
+    return replace(detection, params=params.with_detected({FEATURE_GATES: gates}), detected=detected, objects=objects,
+                   warnings=[*detection.warnings, *warnings])
+
+
+def _changed_gates(sources: list[Source], version: ProxyVersion) -> Iterator[tuple[str, bool, str]]:
+    """Yield name, value and source of each gate that differs from its default. The first source that sets it wins."""
+    for name in sorted(GATES.keys() - {LOCALHOST_GATE}):
+        for source in sources:
+            value = gate_value(name, source.options, version)
+            if value is None:
+                continue
+            if value != is_on_by_default(name, version):
+                yield name, value, source.name
+            break
+
+
+def _checked(gates: Any) -> dict[str, bool]:
+    """Return the gates with boolean values. A template can have turned them into text."""
+    if not isinstance(gates, Mapping):
+        raise ValueError(f"{FEATURE_GATES}: {short_repr(gates)} is not a dictionary")
+    for name, value in gates.items():
+        if name not in GATE_NAMES:
+            raise ValueError(f"{FEATURE_GATES}: {short_repr(name)} is not a gate that changes rules. These are: "
+                             f"{', '.join(GATE_NAMES)}")
+        if str(value).lower() not in _SWITCHES:
+            raise ValueError(f"{FEATURE_GATES}.{name}: {short_repr(value)} is neither true nor false")
+    return {name: _SWITCHES[str(value).lower()] for name, value in gates.items()}
+
+
+def _locked(gates: Mapping[str, bool], version: ProxyVersion) -> list[str]:
+    """Return a warning for each gate that cannot be switched off in this version."""
+    return [f"{FEATURE_GATES}.{name}: false is ignored, because the feature is always on in kube-proxy {version.minor}"
+            for name in GATES if gates.get(name) is False and gate_value(name, gates, version) is None]
+
+
+def _has_applied_cluster(params: ProxyParams, earlier: EarlierRuns) -> bool:
+    """Return whether the last-applied configuration has the same cluster file. Its copy is named by its checksum."""
+    applied = os.path.basename(str(earlier.params.get("cluster")))
+    return bool(params.cluster_sha256) and applied.partition(".")[0] == params.cluster_sha256
+
+
+def _rules_lack_external_ips(params: ProxyParams, objects: Any, context: RunContext) -> bool:
+    # Most runs have another source, and do not need this.
+    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.external_ips import (
+        rules_lack_external_ips,
+    )
+    return rules_lack_external_ips(params, objects, context)
