@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CAC
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
+from ansible_collections.metal.nodenet.plugins.plugin_utils.loop_items import replaced_items
 from ansible_collections.metal.nodenet.plugins.plugin_utils.module_task import run_task
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
@@ -56,7 +57,9 @@ class ActionModule(ActionBase):
             result = execute_module(self, arguments, variables)
             if source and result.get("traffic"):
                 name_endpoints(result["traffic"], source.pod_names)
-            warnings = result.pop(WARNINGS, None)
+            warnings = list(result.pop(WARNINGS, None) or ())
+            if "ansible_loop_var" in variables and not result.get("failed"):
+                warnings += self._replaced_items(options, variables)
             if warnings:
                 result["warnings"] = [*(result.get("warnings") or ()), *warnings]
         except ClusterFileError as error:
@@ -69,12 +72,20 @@ class ActionModule(ActionBase):
             return rewrite_messages(result, lambda text: name_variables(text.replace(sent, given)))
         return rewrite_messages(result, name_variables)
 
+    def _replaced_items(self, options: Options, variables: dict[str, Any]) -> list[str]:
+        """Return a warning if this item of a loop undoes the one before it. A loop can also select the node."""
+        task = self._task
+        place = [task.get_path(), variables.get("inventory_hostname"), task.delegate_to, self._play_context.remote_addr]
+        return replaced_items(task.action.rpartition(".")[2], options.values, place, C.DEFAULT_LOCAL_TMP)
+
     def _send_cluster_file(self, arguments: dict[str, Any]) -> ReducedFile | None:
         """Replace ``cluster`` by a path on the node, and return the file that was sent.
 
         Returns None if the module does not read the file in this state. Raises ``ClusterFileError``.
         """
-        if (arguments.get("state") or "present") not in ("present", "rendered"):
+        state, exclusive = arguments.get("state") or "present", arguments.get("exclusive")
+        removes_entries = state == "absent" and exclusive is not None and not boolean(exclusive, strict=False)
+        if state not in ("present", "rendered") and not removes_entries:
             return None
         source = reduce_files(find_on_controller(self, "cluster", arguments["cluster"]), C.DEFAULT_LOCAL_TMP,
                               display.vv)

@@ -6,8 +6,10 @@
 from __future__ import annotations
 
 import reprlib
+from collections.abc import Sequence
 
 _MAX_LENGTH = 300
+_MAX_NAMES = 10
 #: Python refuses to convert very large integers to decimal digits, and needs long for large ones.
 _MAX_DECIMAL_BITS = 256
 
@@ -41,6 +43,12 @@ def one_line(text: object) -> str:
     if not isinstance(text, (str, Exception)):
         return short_repr(text)
     return _shorten(printable(" ".join(str(text)[:4 * _MAX_LENGTH].split())))
+
+
+def first_names(names: Sequence[str]) -> str:
+    """Return the first names of a list, and how many more there are."""
+    more = f" and {len(names) - _MAX_NAMES} more" if len(names) > _MAX_NAMES else ""
+    return ", ".join(map(one_line, names[:_MAX_NAMES])) + more
 
 
 def printable(text: str) -> str:

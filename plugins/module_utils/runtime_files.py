@@ -66,6 +66,33 @@ def running(name: str) -> Iterator[None]:
         os.close(handle)
 
 
+@contextlib.contextmanager
+def one_at_a_time(name: str, seconds: float) -> Iterator[None]:
+    """Wait until no other process is in this block. Raises ``StateError`` after that time.
+
+    If the folder cannot be written, it does not wait: programs also work without these files.
+    """
+    deadline = time.monotonic() + seconds
+    with contextlib.ExitStack() as stack:
+        with contextlib.suppress(OSError):
+            os.makedirs(_FOLDER, mode=0o700, exist_ok=True)
+            handle = os.open(_path(f"lock-{name}"), os.O_RDONLY | os.O_CREAT, 0o600)
+            stack.callback(os.close, handle)
+            while not _try_lock(handle):
+                if time.monotonic() >= deadline:
+                    raise StateError(f"another run of {name} has not ended within {seconds:g} seconds. Try again.")
+                time.sleep(_RETRY_SECONDS)
+        yield
+
+
+def _try_lock(handle: int) -> bool:
+    try:
+        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
+
+
 def is_running(name: str) -> bool:
     """Return whether a program is between begin and end of :func:`running`."""
     try:

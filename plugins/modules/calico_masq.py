@@ -33,6 +33,17 @@ options:
       - Use either this option or O(cluster), whose IPPool objects are used by default.
     type: list
     elements: dict
+  exclusive:
+    description:
+      - Whether the task lists all pools of the node. With V(true), the module removes all others, and
+        O(state=absent) removes all its rules.
+      - With V(false), the task adds, changes or removes only the pools in its input. A pool is identified by its
+        CIDR.
+      - Options that the task does not set then keep the values that the node has. Those that it sets apply to all
+        pools.
+    type: bool
+    default: true
+    version_added: 0.3.0
   allow_empty:
     description:
       - Accept input without any pool. By default, the module fails in this case, because the cause is usually a failed
@@ -117,6 +128,13 @@ EXAMPLES = r"""
   check_mode: true
   register: audit
   failed_when: audit is failed or audit is changed
+
+- name: Add one pool, and keep the others
+  metal.nodenet.calico_masq:
+    pools:
+      - cidr: 10.246.0.0/16
+        masquerade: true
+    exclusive: false
 
 - name: Remove all rules and sets of this module
   metal.nodenet.calico_masq:
@@ -263,13 +281,15 @@ failed_command:
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.task import with_single_entries
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.entries import MASQUERADE_ENTRIES
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.module import CALICO_MASQ
 
 
 def main() -> None:
     """Run the module."""
     module = AnsibleModule(**CALICO_MASQ.options.module_arguments(), supports_check_mode=True)
-    run_module(module, CALICO_MASQ)
+    run_module(module, with_single_entries(CALICO_MASQ, MASQUERADE_ENTRIES))
 
 
 if __name__ == "__main__":

@@ -48,6 +48,17 @@ options:
         other nodes are ignored.
     type: list
     elements: dict
+  exclusive:
+    description:
+      - Whether the task lists all floating IPs of the node. With V(true), the module removes all others, and
+        O(state=absent) removes all its rules.
+      - With V(false), the task adds, changes or removes only the floating IPs in its input. A mapping replaces
+        the one with the same external address. O(state=absent) removes a mapping if both addresses match.
+      - Options that the task does not set then keep the values that the node has. Those that it sets apply to all
+        floating IPs.
+    type: bool
+    default: true
+    version_added: 0.3.0
   allow_empty:
     description:
       - Remove the floating IPs of the node although O(cluster) or O(objects) has no Pod and no WorkloadEndpoint at all.
@@ -102,6 +113,14 @@ EXAMPLES = r"""
   metal.nodenet.floating_ip:
     cluster: files/cluster.json
     node_name: "{{ inventory_hostname }}"
+
+- name: Add floating IPs, and keep the others
+  metal.nodenet.floating_ip:
+    mappings:
+      - external: "{{ item }}"
+        internal: 10.244.1.5
+    exclusive: false
+  loop: [198.51.100.11, 198.51.100.12]
 
 - name: Remove all rules of this module
   metal.nodenet.floating_ip:
@@ -248,13 +267,15 @@ failed_command:
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.task import with_single_entries
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.entries import FLOATING_IP_ENTRIES
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.module import FLOATING_IP
 
 
 def main() -> None:
     """Run the module."""
     module = AnsibleModule(**FLOATING_IP.options.module_arguments(), supports_check_mode=True)
-    run_module(module, FLOATING_IP)
+    run_module(module, with_single_entries(FLOATING_IP, FLOATING_IP_ENTRIES))
 
 
 if __name__ == "__main__":

@@ -36,6 +36,17 @@ options:
       - BGPConfiguration object, or a list or List of such objects. The module blocks the service addresses of the
         object with the name C(default).
     type: raw
+  exclusive:
+    description:
+      - Whether the task lists all ranges of the node. With V(true), the module removes all others, and
+        O(state=absent) removes all its rules.
+      - With V(false), the task adds, changes or removes only the ranges in its input. A range is identified by
+        its network. Removing it does not unblock a part of a larger range.
+      - Options that the task does not set then keep the values that the node has. Those that it sets apply to all
+        ranges.
+    type: bool
+    default: true
+    version_added: 0.3.0
   allow_empty:
     description:
       - Unblock all addresses although O(cluster) or O(bgp_configuration) has no BGPConfiguration. By default, the
@@ -78,6 +89,12 @@ EXAMPLES = r"""
   metal.nodenet.service_loop_block:
     cluster: files/cluster.json
     action: reject
+
+- name: Unblock one range, and keep the others
+  metal.nodenet.service_loop_block:
+    cidrs: [203.0.113.0/24]
+    exclusive: false
+    state: absent
 
 - name: Remove all rules of this module
   metal.nodenet.service_loop_block:
@@ -224,13 +241,15 @@ failed_command:
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.task import with_single_entries
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.entries import SERVICE_LOOP_ENTRIES
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.module import SERVICE_LOOP_BLOCK
 
 
 def main() -> None:
     """Run the module."""
     module = AnsibleModule(**SERVICE_LOOP_BLOCK.options.module_arguments(), supports_check_mode=True)
-    run_module(module, SERVICE_LOOP_BLOCK)
+    run_module(module, with_single_entries(SERVICE_LOOP_BLOCK, SERVICE_LOOP_ENTRIES))
 
 
 if __name__ == "__main__":

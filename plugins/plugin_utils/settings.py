@@ -39,8 +39,8 @@ NODE_VARIABLES = {
                                                "takeover", "verify", "diff_limit", "refuse", "remember", "guard")}}
 #: Options that all modules of Calico have. They share one variable.
 _CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
-#: Options without a variable.
-_INTERNAL = ("cluster_sha256", "review", "kube_proxy_mode")
+#: Options without a variable. The variables of a node list all its entries, or an audit could not find surplus ones.
+_INTERNAL = ("cluster_sha256", "review", "kube_proxy_mode", "exclusive")
 #: Options that only concern runs that write.
 _OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
 #: Options for which an empty value is no value.
@@ -113,6 +113,7 @@ def task_options(module: str, arguments: Mapping[str, Any], variables: Variables
         is_node = bool(variables.get("nodenet_node_options"))
         given = _role_options(module, variables, is_node)
         options = Options({**arguments, **given.values}, given.variables)
+        options.values.pop("exclusive", None)
         if is_node:
             _warn_about_state_dirs(module, variables)
         if is_node and module in CALICO_MODULES and (mode := _proxy_mode(variables)):

@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 
 _PAGE = (TOP / "docs/writing-rules.md").read_text(encoding="utf-8")
 _BLOCKS = re.findall(r"```yaml\n(.*?)```", _PAGE, re.DOTALL)
-INLINE, FROM_FILE, ROLE, REMOVE = (yaml.safe_load(block)[0] for block in _BLOCKS)
+INLINE, SINGLE, FROM_FILE, ROLE, REMOVE = (yaml.safe_load(block)[0] for block in _BLOCKS)
 
 
 @pytest.fixture
@@ -51,6 +51,12 @@ def _check_service_and_masquerading(network, cluster_ip):
 
 def _check_floating_ip(network):
     assert request(network.client, "tcp", "198.51.100.10", 8080) == Reply("pod", "192.0.2.99")
+
+
+def test_single_entries(fleet, network):
+    _run(fleet, SINGLE)
+    _check_floating_ip(network)
+    assert "198.51.100.11" not in network.node.save("ipv4")
 
 
 def test_inline_data(fleet, network):

@@ -10,11 +10,13 @@ from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
 from ansible_collections.metal.nodenet.plugins.module_utils.agent import imports  # noqa: F401 pylint: disable=W0611
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.entry_session import run_entry_session
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.session import run_session
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import with_one_file
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS, exit_with
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.unnamed_services import unnamed_removals
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
@@ -31,7 +33,10 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions
         options = definition.options.from_params(with_one_file(module.params), module.check_mode)
         context = RunContext(options, definition.tables)
         try:
-            result = run_session(definition, options, context)
+            session = run_entry_session if "exclusive" in options.table() else run_session
+            result = session(definition, options, context)
+            if options.state == "absent" and module.params.get("services"):
+                context.warnings += unnamed_removals(module.params["services"], result.plans)
         finally:
             warnings.extend(printable(text_of(warning)) for warning in context.warnings)
         return result.to_json(findings_of(definition.name, result) if options.check_mode and result.summary else None)

@@ -29,6 +29,8 @@ def calico_module(name: str, options: type[_Options],
     """Return the definition. ``read_manager`` reads the input. ``fields``: optional ones of ``ModuleDefinition``."""
     def build(params: _Options, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
         params.check()
+        if not params.exclusive:
+            raise ValueError("exclusive: False is only for tasks of this module. An audit compares all entries")
         return dataplane_of(read_manager(params, objects, context), params, context.node)
 
     return ModuleDefinition(name, options, (absent_rules(IPV4).table,), build,

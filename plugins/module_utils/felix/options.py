@@ -10,9 +10,9 @@ argument specs, the detection and the fields of a FelixConfiguration that snapsh
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
-from dataclasses import dataclass
-from typing import Any, TypedDict
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from typing import Any, TypedDict, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names, values
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import (
@@ -57,6 +57,7 @@ _interface = re.compile(r"[A-Za-z0-9:._+-]+").fullmatch
 _short_interface = re.compile(r"[A-Za-z0-9:._+-]{1,15}").fullmatch
 _host = re.compile(r"[a-zA-Z0-9_.-]+").fullmatch
 _SET_SIZE = Parameter("maxIpsetSize", lambda text: int(text, 0), 1048576)
+_Entries = TypeVar("_Entries", bound="EntryOptions")
 
 
 @dataclass(frozen=True)
@@ -117,7 +118,37 @@ class CalicoOptions(ModuleOptions):
 
 
 @dataclass(frozen=True)
-class NatOptions(CalicoOptions):
+class EntryOptions(CalicoOptions):
+    """Options of the managers whose input is a list of entries. The first one of ``INPUTS`` is the inline list."""
+
+    exclusive: bool = option("bool", True)
+    #: The task has ``state: absent`` for single entries. Its run writes the rules of the others, so it has ``present``.
+    removes_entries: bool = False
+
+    @classmethod
+    def from_params(cls: type[_Entries], params: Mapping[str, Any], check_mode: bool = False) -> _Entries:
+        """Convert the parameters of a task or of a stored configuration. Raises ``KeyError`` and ``ValueError``."""
+        options = super().from_params({"exclusive": True, **params}, check_mode)
+        if options.exclusive or options.state != "absent":
+            return options
+        if all(getattr(options, name) is None for name in cls.INPUTS):
+            raise ValueError("exclusive: False with state: absent needs the entries to remove, in one of "
+                             f"{', '.join(cls.INPUTS)}. To remove all rules, leave out exclusive")
+        return replace(options, state="present", removes_entries=True)
+
+    def to_params(self) -> dict[str, Any]:
+        """Return the parameters without ``exclusive``. What is stored always has all entries."""
+        return {name: value for name, value in super().to_params().items() if name != "exclusive"}
+
+    @classmethod
+    def shared_settings(cls) -> list[str]:
+        """Return the options that apply to all entries. A task for single entries keeps those that it does not set."""
+        names_of_felix = [name for name in cls.felix_table() if name != "enabled"]
+        return [*names_of_felix, *(name for name in ("backend", "hosts") if name in cls.table())]
+
+
+@dataclass(frozen=True)
+class NatOptions(EntryOptions):
     """Options of the managers that translate addresses."""
 
     #: Whether the installed iptables supports ``--random-fully``.
@@ -235,7 +266,7 @@ class FloatingIPOptions(NatOptions):
 
 
 @dataclass(frozen=True)
-class ServiceLoopOptions(CalicoOptions):
+class ServiceLoopOptions(EntryOptions):
     """Options of ``service_loop_block``."""
 
     INPUTS = ("cidrs", "bgp_configuration", "cluster")

@@ -29,6 +29,8 @@ class EarlierRuns(NamedTuple):
     params: Mapping[str, Any] = {}
     #: The options that are not inherited, neither from these parameters nor from the rules.
     explicit: frozenset[str] = frozenset()
+    #: All parameters of the last-applied configuration. Only modules with the option ``exclusive`` get them.
+    stored: Mapping[str, Any] = {}
 
 
 @dataclass(frozen=True)
@@ -52,6 +54,8 @@ class Detection(Generic[Params_co]):
     adopted: Collection[str] = ()
     #: Set if the node's rules are those of a version that may write more than we know.
     newer: NewerVersion | None = None
+    #: Records what later runs need to know. It is called when the node has the desired state.
+    record: Callable[[], None] | None = None
 
 
 @dataclass(frozen=True)

@@ -66,7 +66,8 @@ class ModuleOptions(RunOptions):
     remote_src: bool = option("bool", False)
     cluster_sha256: str | None = option("str")
     node_name: str | None = option("str")
-    #: Only some modules have these two as options.
+    #: Only some modules have these three as options.
+    exclusive: bool = True
     allow_empty: bool = False
     review: bool = False
     #: A run that computes rules needs exactly one of these options. Empty if it needs none.

@@ -97,10 +97,10 @@ def detect(absent_rules: Callable[[str], ManagerRules], options: _Options, conte
         found["families"] = _families_of_table(node, objects or ()) or found["families"]
     is_enabled = isinstance(options, FloatingIPOptions) and (
         found["enabled"].value if "enabled" in found else options.enabled)
-    if "enabled" in found and not is_enabled and on_node and (options.takeover or not felix):
+    if "enabled" in found and not is_enabled and on_node and options.exclusive and (options.takeover or not felix):
         found["enabled"] = _keep_floating_ips(found["enabled"], options, context, earlier, warnings)
     explicit = [*(["enabled"] if is_enabled else ()), *options_set_by_task(options)]
-    if options.cluster is not None:
+    if options.cluster is not None and options.exclusive:
         # An option that a task has set may be reset. But ``enabled`` is also explicit if an object has set it.
         refuse_lost_options(options, context, objects or (), [
             name for name, setting in found.items()

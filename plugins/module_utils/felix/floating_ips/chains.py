@@ -96,14 +96,14 @@ def stale_table_flows(family: str, before: NftTable, after: NftTable) -> list[Fl
 
 def stale_flows_between(before: Iterable[str], after: Iterable[str], family: str) -> list[FlowSelector]:
     """Return the same selectors for the rules of ``cali-fip-dnat`` before and after a change."""
-    old, new = _mappings(before), _mappings(after)
+    old, new = mappings_in(before), mappings_in(after)
     return [FlowSelector(family, frozenset({external}), 0,
                          frozenset({(new[external], 0)} if external in new else ()),
                          f"floating IP {external}", f"it led to {internal}")
             for external, internal in sorted(old.items()) if new.get(external) != internal]
 
 
-def _mappings(rules: Iterable[str]) -> dict[str, str]:
+def mappings_in(rules: Iterable[str]) -> dict[str, str]:
     """Return the internal address of each external one, from the rules of ``cali-fip-dnat``."""
     mappings: dict[str, str] = {}
     for rule in rules:

@@ -1,0 +1,41 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Runs a module whose tasks can build on the entries of earlier tasks."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.earlier_runs import last_configuration
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import WAIT
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.session import run_session
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
+    Detection,
+    EarlierRuns,
+    ModuleDefinition,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import one_at_a_time
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+
+
+def run_entry_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, context: RunContext) -> RunResult:
+    """Call ``run_session``, and give the detection the last-applied configuration."""
+    def detect(options: ModuleOptions, run_context: RunContext, earlier: EarlierRuns,
+               objects: Sequence[Any] | None) -> Detection[ModuleOptions]:
+        # The session holds the lock of the state directory now.
+        stored = last_configuration(StateDir(options.state_dir), module.name, options.guard is not None)
+        return module.detect(options, run_context, earlier._replace(stored=stored.params or {}), objects)
+
+    if params.state not in ("present", "absent") or params.saves:
+        return run_session(module, params, context)
+    if params.check_mode:
+        return run_session(replace(module, detect=detect), params, context)
+    # Two runs that read the same entries would lose one of their changes. A node without state directory has no lock.
+    with one_at_a_time(module.name, WAIT):
+        return run_session(replace(module, detect=detect), params, context)

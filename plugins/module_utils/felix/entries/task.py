@@ -1,0 +1,198 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Turns a task with ``exclusive: false`` into one that lists all entries. The rest of the run sees no difference."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any, Generic
+
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.earlier import earlier_entries, record_entries
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.existing import (
+    ExistingEntries,
+    existing_entries,
+    listing_of,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.kind import (
+    Entries,
+    EntryKind,
+    Options,
+    family_of_key,
+    of_families,
+    with_entries,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.listing import (
+    Listing,
+    iptables_listing,
+    nftables_listing,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import APPEND, BPF, IPTABLES, NFTABLES
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import first_names, one_line
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
+    Detection,
+    EarlierRuns,
+    ModuleDefinition,
+)
+
+_KEPT = "other entries on the node"
+#: What the other entries have counts more than these sources. The task and Felix's configuration count most.
+_WEAK_SOURCES = ("default", "rules on the node", "last-applied configuration")
+
+
+def with_single_entries(module: ModuleDefinition[Options], kind: EntryKind[Options]) -> ModuleDefinition[Options]:
+    """Return the definition for a task. Audits and the node agent always have all entries, and do not import this."""
+    return replace(module, detect=_EntryDetector(module.name, kind))
+
+
+@dataclass(frozen=True)
+class _EntryDetector(Generic[Options]):
+    """The detection step of a module that has entries."""
+
+    module: str
+    kind: EntryKind[Options]
+
+    def __call__(self, task: Options, context: RunContext, earlier: EarlierRuns,
+                 objects: Sequence[Any] | None = None) -> Detection[Options]:
+        """Detect the options, and the entries that the task does not name. See ``ModuleDefinition.detect``."""
+        detection = detect(self.kind.absent, task, context, earlier, objects)
+        if detection.not_compared or task.state not in ("present", "absent"):
+            return replace(detection, params=replace(detection.params, exclusive=True))
+        if not task.exclusive:
+            detection = self._with_other_entries(task, detection, context, earlier)
+        elif task.state == "absent":
+            detection = replace(detection, warnings=self._unnamed_removals(detection.params, context))
+        families = [family for family in context.families() if family in (detection.params.families or FAMILIES)]
+        return replace(detection, record=partial(record_entries, self.module, self.kind, detection.params,
+                                                 detection.objects or (), families, bool(earlier.stored)))
+
+    def _with_other_entries(self, task: Options, detection: Detection[Options], context: RunContext,
+                            earlier: EarlierRuns) -> Detection[Options]:
+        options, objects = replace(detection.params, exclusive=True), detection.objects or ()
+        warnings: list[str] = []
+        named, own_settings = self.kind.read(options, objects, warnings)
+        named = _of_managed_families(named, options, warnings)
+        existing = self._existing(task, detection, context, earlier)
+        if task.removes_entries and not existing.families:
+            # The rules for an empty list would add chains to this node.
+            context.options = replace(context.options, state="absent")
+            return replace(detection, params=replace(options, state="absent"),
+                           warnings=[*detection.warnings, *warnings])
+        if task.removes_entries:
+            entries = self._without(existing.contents.entries, named, warnings)
+        else:
+            entries = {**existing.contents.entries, **named}
+        detected = dict(detection.detected or {})
+        options = options.with_detected(own_settings)
+        settings = _inherited(existing.contents.settings, options, detected)
+        if existing.families:
+            families = existing.families.union(task.families or (), map(family_of_key, entries))
+            settings["families"] = None if families.issuperset(context.node.families()) else sorted(families)
+        detected.update({name: {"value": value, "source": _KEPT} for name, value in settings.items()
+                         if name in detected and detected[name]["value"] != value})
+        options = with_entries(options.with_detected({**settings, **self.kind.beside(options, objects, entries)}),
+                               entries)
+        if existing.families:
+            context.options = replace(context.options, families=options.families, backend=options.backend)
+        if earlier.stored.get("cluster"):
+            warnings.append("exclusive: the last-applied configuration of this module is from a cluster file. A run "
+                            "with that file, or the node agent if it follows the cluster, undoes this task. With "
+                            "remember: true, the node stores a list instead, which does not follow the cluster")
+        # Tasks that set different options must not keep changing the stored configuration.
+        return replace(detection, params=options, detected=detected, table=names.TABLE if options.nftables else "",
+                       warnings=[*detection.warnings, *warnings], explicit={*detection.explicit, *earlier.explicit})
+
+    def _existing(self, task: Options, detection: Detection[Options], context: RunContext,
+                  earlier: EarlierRuns) -> ExistingEntries:
+        """Return what the node has. Raises ``ValueError`` if it has rules whose entries are unknown."""
+        absent = [self.kind.absent(family) for family in FAMILIES]
+        listings = {IPTABLES: iptables_listing(context, absent), NFTABLES: nftables_listing(context, absent)}
+        dataplane = NFTABLES if listings[NFTABLES] else IPTABLES
+        if all(listings.values()):
+            # One of them is left over. The task may name that one, to switch back to it.
+            undecided = replace(task, dataplane=IPTABLES, unset=task.unset | {"dataplane"})
+            in_use = detect(self.kind.absent, undecided, context, earlier, detection.objects)
+            dataplane = NFTABLES if in_use.params.nftables else IPTABLES
+        listing = listings[dataplane]
+        earlier_runs = () if task.saves else earlier_entries(self.module, self.kind, task, earlier.stored)
+        contents, families = existing_entries(self.kind, listing, earlier_runs, context.node.families())
+        settings = dict(contents.settings)
+        if listing and settings.get("dataplane") != BPF:
+            settings["dataplane"] = dataplane
+        if listing.is_appended:
+            settings.setdefault("insert_mode", APPEND)
+        contents = contents._replace(settings=settings)
+        # A run keeps what a newer Felix has added.
+        if detection.newer is None:
+            _check_rules_are_explained(listing, listing_of(self.kind, task, contents, sorted(listing.families)), absent)
+        return ExistingEntries(contents, families)
+
+    def _without(self, entries: Entries, named: Entries, warnings: list[str]) -> Entries:
+        remaining = {key: [item for item in items if not any(self.kind.is_same(item, removed)
+                                                             for removed in named.get(key, ()))]
+                     for key, items in entries.items()}
+        if different := [key for key in named if key in entries and remaining[key] == entries[key]]:
+            warnings.append(f"state: absent keeps {first_names(different)}, because the node maps that to another "
+                            "address than the task does")
+        return {key: items for key, items in remaining.items() if items}
+
+    def _unnamed_removals(self, options: Options, context: RunContext) -> list[str]:
+        """Return a warning if ``state: absent`` removes other entries than those in the task."""
+        given = [name for name in options.INPUTS if name != "cluster" and getattr(options, name)]
+        if not given:
+            return []
+        absent = [self.kind.absent(family) for family in context.families()]
+        keys: set[str] = set()
+        # What cannot be read does not prevent a removal. If it matters, the run reports it.
+        with suppress(NetfilterError, ValueError):
+            named = self.kind.read(options, (), []).entries
+            for listing in (nftables_listing(context, absent), iptables_listing(context, absent)):
+                keys.update(self._without(self.kind.parse(listing).entries, named, []))
+        if not keys:
+            return []
+        return [f"state: absent removes all rules of this module, not only those for {given[0]}. It also removes "
+                f"{first_names(sorted(keys))}. To remove single entries, use a task with exclusive: false"]
+
+
+def _of_managed_families(named: Entries, options: Options, warnings: list[str]) -> Entries:
+    managed = of_families(named, options.families or FAMILIES)
+    if ignored := sorted(named.keys() - managed.keys()):
+        warnings.append(f"families: this task does not manage the family of {first_names(ignored)}, and ignores that")
+    return managed
+
+
+def _inherited(settings: Mapping[str, Any], options: Options,
+               detected: Mapping[str, Mapping[str, Any]]) -> dict[str, Any]:
+    """Return the node's settings for which neither the task nor Felix's configuration has a value."""
+    inherited = {}
+    for name, value in settings.items():
+        if name in detected:
+            is_open = detected[name]["source"] in _WEAK_SOURCES
+        else:
+            # Ansible gives these options a default that stands for no value.
+            is_open = name in ("backend", "hosts") and getattr(options, name) in (AUTO, [])
+        if is_open:
+            inherited[name] = value
+    return inherited
+
+
+def _check_rules_are_explained(listing: Listing, rendered: Listing, absent: Sequence[ManagerRules]) -> None:
+    """Raise ``ValueError`` if a chain has more rules than the known entries give. The run would remove them."""
+    for rules in absent:
+        for chain in sorted(rules.owned_chains):
+            current, explained = (set(source.parts.get((rules.family, chain), ())) for source in (listing, rendered))
+            # Versions of the tools print some rules differently, so a different text alone proves nothing.
+            if len(current) > len(explained):
+                raise ValueError(f"exclusive: the {rules.family} chain {chain} has a rule that belongs to no known "
+                                 f"entry: {one_line(min(current - explained))}. Run the module once with all entries "
+                                 "and exclusive: true")

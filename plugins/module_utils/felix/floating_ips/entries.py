@@ -1,0 +1,85 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The entries of ``floating_ip``: mappings, by their external address."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from itertools import chain
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
+    inline_mistakes,
+    node_name_of,
+    objects_by_kind,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.kind import Contents, Entries, EntryKind
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.listing import Listing
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
+    absent_rules,
+    desired_rules,
+    mappings_in,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.objects import (
+    read_endpoints,
+    read_mappings,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import BPF, FloatingIPOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import first_names
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
+
+# These read the rules of both dataplanes.
+_hairpin = re.compile(r"(?:-s|saddr) ([0-9a-f.:]+)[/ ].* (?:--to-source|snat to) ([0-9a-f.:]+)(?: |$)").search
+_metadata_server = re.compile(r" (?:--to-destination|dnat to) ([0-9.]+:\d+)").search
+_is_random = re.compile(r"--random-fully|fully-random").search
+
+
+def _read(options: FloatingIPOptions, objects: Sequence[Any], warnings: list[str]) -> Contents:
+    if options.mappings is None:
+        endpoints = options.objects or chain(*objects_by_kind(objects, ("WorkloadEndpoint", "Pod")).values())
+        floating_ips, input_warnings = read_endpoints(endpoints, node_name_of(options.node_name))
+    else:
+        floating_ips, input_warnings = read_mappings(options.mappings)
+    warnings += [*inline_mistakes("objects", options.objects or ()), *input_warnings]
+    entries: Entries = {}
+    ignored = []
+    for floating in floating_ips:
+        if not (options.enabled or floating.openstack or options.removes_entries):
+            ignored.append(floating.external.text)
+            continue
+        # The place in one task's list is no name in the list of all entries.
+        endpoint = None if floating.endpoint.startswith("mappings[") else floating.endpoint
+        entries.setdefault(floating.external.text, []).append(
+            {"external": floating.external.text, "internal": floating.internal.text, "endpoint": endpoint})
+    if ignored:
+        warnings.append(f"enabled: False ignores the floating IPs {first_names(ignored)}. To use them, set "
+                        "floatingIPs: Enabled in the FelixConfiguration, or set enabled: true")
+    return Contents(entries)
+
+
+def _parse(listing: Listing) -> Contents:
+    snat_rules = [match for match in map(_hairpin, listing.lines(names.FIP_SNAT)) if match]
+    mappings = {**{match[2]: match[1] for match in snat_rules}, **mappings_in(listing.lines(names.FIP_DNAT))}
+    entries: Entries = {}
+    for pair in mappings.items():
+        external, internal = (parse_address(address).text for address in pair)
+        entries[external] = [{"external": external, "internal": internal, "endpoint": None}]
+    settings = {}
+    if listing.has(names.FIP_SNAT) and not listing.has(names.FIP_DNAT):
+        settings["dataplane"] = BPF
+    if snat_rules and not any(_is_random(match.string) for match in snat_rules):
+        settings["feature_detect_override"] = "SNATFullyRandom=false"
+    for server in filter(None, map(_metadata_server, listing.lines(names.PREROUTING))):
+        settings["metadata_address"] = server[1]
+    return Contents(entries, settings)
+
+
+FLOATING_IP_ENTRIES: EntryKind[FloatingIPOptions] = EntryKind(
+    _read, _parse, lambda options, family: desired_rules(read_mappings(options.mappings or ())[0], options, family)[0],
+    absent_rules,
+    # ``enabled`` has selected the entries of the task. It must not disable those of others.
+    beside=lambda _options, _objects, _entries: {"enabled": True},
+    is_same=lambda mapping, named: mapping["internal"] == named["internal"])
