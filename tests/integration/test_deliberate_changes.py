@@ -261,3 +261,12 @@ def test_an_apply_without_persistence_leaves_nothing_that_undoes_it(fleet: Fleet
 def test_remove_does_not_warn_about_the_configurations_that_it_deletes(fleet: Fleet) -> None:
     assert "last-applied configuration of" not in fleet.playbook("remove").ok().flat
     assert not fleet.state_dir("node1").exists()
+
+
+@pytest.mark.slow
+def test_a_plan_without_persistence_reports_an_unreachable_node(tmp_path: Path) -> None:
+    with node("nft") as gone:
+        fleet = Fleet(tmp_path, {"node1": gone}, nodenet_cluster_file="cluster.json", node_persistence=False)
+    fleet.write("cluster.json", cluster(["10.244.1.5"]))
+    fleet.playbook("plan").failed("node1: no plan")
+    assert fleet.read(".nodenet/plan.json")["failed"].keys() == {"node1"}
