@@ -45,6 +45,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import select, title
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import Guards, SnapshotFolder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.api import read_workloads
@@ -66,6 +67,8 @@ class ActionModule(ActionBase):
     TRANSFERS_FILES = False
     _requires_connection = False
     _supports_check_mode = True
+    #: For all requests to the API, from the first one on.
+    _limit: TimeLimit
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Create a snapshot and return the module's result."""
@@ -110,7 +113,7 @@ class ActionModule(ActionBase):
             display.warning(message)
         notes: list[str] = []
         if calico and self._reads_workloads(options):
-            items = [*items, *read_workloads(options["api"], {BLOCKS.kind: BLOCKS}, notes)]
+            items = [*items, *read_workloads(options["api"], {BLOCKS.kind: BLOCKS}, notes, self._limit)]
         reduced = reduce_objects(items)
         snapshot = folder.write(compress(source, with_markers(reduced, read)))
         with file_errors("dest"):
@@ -135,7 +138,7 @@ class ActionModule(ActionBase):
             resources = {kind: resource for kind, resource in WORKLOAD_RESOURCES.items()
                          if kind not in CALICO_RESOURCES or has_calico(items)}
             objects = [*(item for item in objects if item["kind"] != "Pod"),
-                       *read_workloads(options["api"], resources, notes)]
+                       *read_workloads(options["api"], resources, notes, self._limit)]
         with file_errors("workloads"):
             return store_workloads(C.DEFAULT_LOCAL_TMP, objects, notes)
 
@@ -151,11 +154,9 @@ class ActionModule(ActionBase):
     def _read(self, options: dict[str, Any], listings: dict[str, Listing]) -> tuple[str, list[Any]]:
         """Return the name of the source and its objects."""
         if options.get("api") is not None:
-            for name in ("page_size", "timeout"):
-                if options["api"][name] < 1:
-                    raise ClusterFileError(f"api.{name}: {options['api'][name]} is not a positive number")
+            self._limit = TimeLimit(options["api"])
             warnings: list[str] = []
-            found = read_api(**options["api"], warnings=warnings, listings=listings, needs_pods=(
+            found = read_api(**options["api"], warnings=warnings, listings=listings, limit=self._limit, needs_pods=(
                 lambda items: not self._has_kinds and (options["floating_ips"] or enables_floating_ips(items))))
             for message in warnings:
                 display.warning(message)

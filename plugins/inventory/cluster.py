@@ -46,6 +46,13 @@ options:
       - A snapshot of M(metal.nodenet.cluster_snapshot) is such a file, too.
     type: list
     elements: str
+  timeout:
+    description:
+      - Seconds to wait for the API server and for a credential plugin, as
+        O(metal.nodenet.cluster_snapshot#module:api.timeout) describes. By default 60.
+      - The playbooks use it, too, when they read the same cluster. Cannot be used together with O(cluster).
+    type: int
+    version_added: 0.3.0
   kubeconfig:
     description:
       - Path of a kubeconfig file for the Kubernetes API. Its user needs the right to list nodes.
@@ -172,8 +179,11 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
             options["kubeconfig"] = os.pathsep.join(_existing("kubeconfig", one, path)
                                                     for one in split_paths(options["kubeconfig"]))
         cluster = self.get_option("cluster")
+        limits = {} if self.get_option("timeout") is None else {"timeout": int(self.get_option("timeout"))}
         if not cluster:
-            return {"api": options}
+            return {"api": {**options, **limits}}
+        if limits:
+            raise ClusterFileError("cluster cannot be used together with timeout. Remove one of them")
         if options:
             raise ClusterFileError("cluster cannot be used together with kubeconfig and context. Remove one of them")
         return {"file": [_existing("cluster", str(one), path) for one in cluster]}
@@ -254,8 +264,10 @@ def _read_nodes(source: Mapping[str, Any]) -> list[dict[str, Any]]:
             items = [{"kind": "Node", "metadata": {"name": name}} for path in source["file"]
                      for name in saved_nodes(path)]
         return describe_nodes(", ".join(source["file"]), items)
+    connection = dict(source["api"])
+    timeout = connection.pop("timeout", _TIMEOUT)
     try:
-        return describe_nodes(*read_api(["Node"], _PAGE_SIZE, _TIMEOUT, [], **source["api"]))
+        return describe_nodes(*read_api(["Node"], _PAGE_SIZE, timeout, [], **connection))
     except ClusterFileError as error:
-        command = " ".join(["kubectl", *(f"--{name}={shlex.quote(value)}" for name, value in source["api"].items())])
+        command = " ".join(["kubectl", *(f"--{name}={shlex.quote(value)}" for name, value in connection.items())])
         raise ClusterFileError(f"{error}. Check the access with: {command} get nodes") from None

@@ -127,10 +127,21 @@ options:
         type: int
         default: 500
       timeout:
-        description: Seconds to wait for a response. If the server refuses a request with the header C(Retry-After), the
-          request is repeated up to 10 times, each time after at most so many seconds.
+        description:
+          - Seconds to wait for a response, with all attempts to connect, and for each further 16 KiB of it. A
+            credential plugin gets the same time, and is then ended.
+          - After that, the task sends no further request. If it needs the objects for the rules, it fails. Pods and
+            policies that it has not read count as unknown, and an audit names their kinds.
+          - If the server refuses a request with the header C(Retry-After), the request is repeated up to 10 times, each
+            time after at most so many seconds.
         type: int
         default: 60
+      total_timeout:
+        description:
+          - Seconds for all requests of the task together, also if the server keeps sending.
+          - By default 900, or 15 times O(api.timeout) if that is more.
+        type: int
+        version_added: 0.3.0
   select:
     description:
       - JMESPath expressions that select objects, by kind. Objects are saved if the expression is true. It must be true

@@ -161,7 +161,7 @@ def write_log(path, *entries):
 
 
 def test_a_log_that_nobody_confirms_is_not_complete(tmp_path, monkeypatch):
-    monkeypatch.setattr(change_log, "_PATIENCE", 0)
+    monkeypatch.setattr(change_log, "PATIENCE", 0)
     log = ChangeLog(write_log(tmp_path / "log", LogEntry(5, "Service", WATCH)))
     assert "has not answered" in log.wait_for(1)
 

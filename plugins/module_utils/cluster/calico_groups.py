@@ -25,7 +25,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing impo
 )
 
 _INFORMATION, _POOLS = RESOURCES["ClusterInformation"], RESOURCES["IPPool"]
-#: Calico's API server can hang while the cluster's network is broken, so wait only so many seconds for it.
+#: Calico's API server can hang while the cluster's network is broken, so wait only so many seconds for it, and less
+#: than for other requests.
 _VIEW_SECONDS = 5.0
 _REFUSED = (403, 404)
 
@@ -107,7 +108,9 @@ class CalicoGroups:
         if path not in self._samples:
             # Calico works without its own API server, and so does the collection.
             may_fail = position == 1 and not self._is_migrated
-            pager = self._pager._replace(timeout=min(self._pager.timeout, _VIEW_SECONDS)) if may_fail else self._pager
+            pager = self._pager
+            if may_fail:
+                pager = pager._replace(timeout=min(0.9 * pager.timeout, _VIEW_SECONDS))
             try:
                 self._samples[path] = Sample.of(next(pager.pages(resource, path)).items)
             except ApiError as error:

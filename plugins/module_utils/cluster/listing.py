@@ -13,6 +13,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client i
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import CALICO_V1, CALICO_V3
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 
+#: A list with more objects, or a page with more bytes, comes from a server that never stops. Kubernetes supports
+#: 150,000 pods. An empty page counts as an object.
+_MAX_OBJECTS, _MAX_PAGE_BYTES = 1_000_000, 1 << 31
+
 
 class Transport(Protocol):
     """Sends requests to the API, one at a time."""
@@ -124,6 +128,8 @@ class Pager(NamedTuple):
     def pages(self, resource: Resource, path: str) -> Iterator[Listing]:
         """Yield at least one page. All have the version of the first one."""
         query, version = {**resource.selectors, "limit": str(self.page_size)}, ""
+        tokens: set[str] = set()
+        count = 0
         while True:
             page = self._page(resource.kind, path, query)
             version = version or metadata_of(page).get("resourceVersion") or ""
@@ -133,13 +139,23 @@ class Pager(NamedTuple):
             token = metadata_of(page).get("continue")
             if not token:
                 return
-            if token == query.get("continue"):
+            if str(token) in tokens:
                 raise ValueError(f"{path}: the server returned the same page twice")
+            tokens.add(str(token))
+            count += len(page["items"] or ()) or 1
+            if count > _MAX_OBJECTS:
+                raise ValueError(f"{path}: the list has not ended after {_MAX_OBJECTS} objects")
             query = {**query, "continue": token}
 
     def _page(self, kind: str, path: str, query: Mapping[str, str]) -> dict[str, Any]:
+        body = bytearray()
         try:
-            page = json.loads(b"".join(self.transport.get(path, query, self.timeout)))
+            for part in self.transport.get(path, query, self.timeout):
+                body += part
+                if len(body) > _MAX_PAGE_BYTES:
+                    self.transport.close()
+                    raise ValueError(f"it has not ended after {_MAX_PAGE_BYTES} bytes")
+            page = json.loads(body)
         except ApiError as error:
             if "continue" in query and error.status == 410:
                 raise ListExpired(str(error)) from None

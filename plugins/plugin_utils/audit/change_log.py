@@ -21,7 +21,8 @@ CONFIRMED = "confirmed"
 #: A reader asks for a confirmation by adding a byte to the file with this suffix.
 REQUESTS = ".requests"
 #: Seconds to wait for the recorder.
-_PATIENCE = 30
+PATIENCE = 30
+UNANSWERED = f"the API server has not answered for {PATIENCE} seconds"
 
 
 class ChangeLog:
@@ -56,12 +57,12 @@ class ChangeLog:
         if self._confirmed.time < moment:
             with open(self._path + REQUESTS, "ab") as file:
                 file.write(b"?")
-        deadline = time.monotonic() + _PATIENCE
+        deadline = time.monotonic() + PATIENCE
         while self._confirmed.time < moment:
             if self._confirmed.value:
                 return str(self._confirmed.value)
             if time.monotonic() > deadline:
-                return f"the API server has not answered for {_PATIENCE} seconds"
+                return UNANSWERED
             time.sleep(0.05)
             self.refresh()
         return ""

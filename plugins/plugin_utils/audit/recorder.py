@@ -22,7 +22,12 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry, key_of
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Listing
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import CONFIRMED, REQUESTS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import (
+    CONFIRMED,
+    PATIENCE,
+    REQUESTS,
+    UNANSWERED,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.history import History, version_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.background import start_process
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
@@ -73,6 +78,7 @@ def _start_thread(history: History, work: Callable[..., None], *arguments: Any) 
 def _answer_readers(job: Mapping[str, Any], histories: Sequence[History], write: Callable[[LogEntry], None]) -> None:
     """Pass the requests of all readers to the histories, and write up to when all of them are confirmed."""
     requests, asked, due, written = 0, time.monotonic(), -math.inf, None
+    confirmed, unanswered_since = -math.inf, math.inf
     with open(job["log"] + REQUESTS, "rb") as file:
         while _is_needed(job):
             size = os.fstat(file.fileno()).st_size
@@ -81,8 +87,15 @@ def _answer_readers(job: Mapping[str, Any], histories: Sequence[History], write:
                 requests, due = size, asked
                 for history in histories:
                     history.ask()
-            entry = LogEntry(min(history.confirmed for history in histories), "", CONFIRMED, (),
-                             next(filter(None, (history.problem for history in histories)), ""))
+            before, confirmed = confirmed, min(history.confirmed for history in histories)
+            if confirmed > before or confirmed >= due:
+                unanswered_since = math.inf
+            else:
+                unanswered_since = min(unanswered_since, time.monotonic())
+            # Once one reader has waited in vain, those of the other hosts need not.
+            overdue = UNANSWERED if time.monotonic() > unanswered_since + PATIENCE else ""
+            entry = LogEntry(confirmed, "", CONFIRMED, (),
+                             next(filter(None, (history.problem for history in histories)), overdue))
             if entry != written:
                 write(entry)
                 written = entry
@@ -102,7 +115,7 @@ def _main() -> None:
     histories = []
     try:
         # A history repeats failed requests itself, on a new connection.
-        with connected(job["api"], retries=0) as new_transport:
+        with connected(job["api"], caller_retries=True) as new_transport:
             for kind, (path, version, versions) in job["kinds"].items():
                 history = History(RESOURCES[kind], path, {tuple(key): text for key, text in versions},
                                   [item for item in items if item["kind"] == kind], keep, write)

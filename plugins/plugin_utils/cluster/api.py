@@ -25,6 +25,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing impo
     metadata_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
 
 #: How often to read a list whose pages expire before the last one is read.
@@ -59,17 +60,20 @@ class CalicoUnavailable(ClusterFileError):
 
 def read_api(kinds: Sequence[str], page_size: int, timeout: int, warnings: list[str],
              listings: dict[str, Listing] | None = None, needs_pods: Callable[[list[Any]], bool] | None = None,
+             total_timeout: int | None = None, limit: TimeLimit | None = None,
              **connection: Any) -> tuple[str, list[Any]]:
     """Return the URL of the API server and all objects of these kinds.
 
     ``connection`` has the options of kubernetes.core for the connection. A missing permission is an error for some
     kinds; for the others, a warning is added. ``listings`` receives each list. ``needs_pods`` tells from the other
-    objects whether to read the Pods, too. Raises ``ClusterFileError``.
+    objects whether to read the Pods, too. ``limit``: if the caller reads more, and so has made it from the two
+    timeouts. Raises ``ClusterFileError``.
     """
     items: list[Any] = []
     forbidden: dict[str, str] = {}
     unavailable = ""
-    with connected({**connection, "timeout": timeout}) as new_transport, closing(new_transport()) as transport:
+    limit = limit or TimeLimit({"page_size": page_size, "timeout": timeout, "total_timeout": total_timeout})
+    with connected(connection, limit) as new_transport, closing(new_transport()) as transport:
         server, pager = transport.server, Pager(transport, page_size, timeout)
         groups = CalicoGroups(pager)
         for kind in dict.fromkeys([*kinds, "Pod"]):

@@ -14,9 +14,11 @@ from pathlib import Path
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess, ApiClient, ApiError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import call_within
 
 _GROUP = "authorization.k8s.io"
-_TIMEOUT = 10
+#: Seconds for which the server may be silent, and for all questions together.
+_TIMEOUT, _TOTAL_TIMEOUT = 10, 60
 #: The API lists rights for one namespace at a time, together with those for the whole cluster.
 _NAMESPACES = ("kube-system", "default")
 _READING = {"get", "list", "watch"}
@@ -36,7 +38,9 @@ def write_rights(access: Mapping[str, str]) -> list[str]:
         paths = {f"{name}_file": str(path) for name, path in files.items()}
         with closing(ApiClient(ApiAccess((access["server"],), server_name=access["server_name"], **paths))) as client:
             try:
-                return sorted(set(_allowed_samples(client)) or set(_listed_rights(client)))
+                return call_within(_TOTAL_TIMEOUT,
+                                   lambda: sorted(set(_allowed_samples(client)) or set(_listed_rights(client))),
+                                   f"{access['server']} has not answered within {_TOTAL_TIMEOUT} seconds")
             except (OSError, HTTPException, ValueError, KeyError, TypeError):
                 raise ApiError(0, f"{access['server']} has not sent a valid review of the rights") from None
 

@@ -22,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import (
     Forbidden,
     list_resource,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.addresses import (
     node_at,
@@ -65,7 +66,7 @@ class _Reader:
         """Read and return all objects of a kind that only makes the answer more exact."""
         try:
             with suppress(Forbidden):
-                return self.select(kind)
+                return self.select(kind, field_selector=RESOURCES[kind].field_selector)
         except CalicoUnavailable as error:
             self.notes.append(str(error))
         return []
@@ -97,7 +98,8 @@ class _Reader:
 
 def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[str]]:
     """Return objects and notes. ``api``: the option of ``cluster_snapshot``. Raises ``ClusterFileError``."""
-    with connected(api) as new_transport, closing(new_transport()) as transport:
+    limit = TimeLimit(api)
+    with connected(api, limit) as new_transport, closing(new_transport()) as transport:
         reader = _Reader(transport.server, Pager(transport, api["page_size"], api["timeout"]))
         try:
             reader.select("Node")
@@ -107,8 +109,7 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
             (_read_address if names.target.address else _read_name)(reader, names.target)
             if any((item.get("spec") or {}).get("externalIPs") for item in reader.items):
                 # It tells whether kube-proxy serves them.
-                with suppress(Forbidden):
-                    reader.select("ConfigMap", field_selector=RESOURCES["ConfigMap"].field_selector)
+                reader.if_allowed("ConfigMap")
             if names.pod:
                 reader.pods(names.pod_namespace, f"metadata.name={names.pod}")
             elif names.address:
@@ -117,7 +118,7 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
             raise ClusterFileError(f"{error}. Allow the verb list for this resource") from None
     # Only Calico's rules name policies.
     resources = {kind: resource for kind, resource in WORKLOAD_RESOURCES.items() if kind != POD}
-    policies = read_workloads(api, {**resources, BLOCKS.kind: BLOCKS}, reader.notes) if is_calico else []
+    policies = read_workloads(api, {**resources, BLOCKS.kind: BLOCKS}, reader.notes, limit) if is_calico else []
     return [*reader.items, *policies, *reader.markers], list(dict.fromkeys(reader.notes))
 
 

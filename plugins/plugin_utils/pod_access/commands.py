@@ -10,7 +10,8 @@ connection plugin needs kubectl.
 from __future__ import annotations
 
 import json
-from contextlib import closing, suppress
+import threading
+from contextlib import ExitStack, closing, suppress
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
@@ -25,7 +26,7 @@ _MESSAGE_BYTES = 1 << 15
 
 
 def run_command(transport: KubeTransport, pod_path: str, command: str, stdin: bytes, timeout: float) -> Output:
-    """Return the result of a shell command. ``timeout``: seconds for which it may be silent. Raises ``ApiError``."""
+    """Return the result of a shell command. ``timeout``: the seconds that it may take. Raises ``ApiError``."""
     from websocket import WebSocketException
 
     # This version of the protocol, which all clusters have, cannot close the input.
@@ -33,8 +34,13 @@ def run_command(transport: KubeTransport, pod_path: str, command: str, stdin: by
     query = [("container", CONTAINER), *(("command", word) for word in argv), ("stdout", "true"), ("stderr", "true"),
              ("stdin", "true" if stdin else "false")]
     received = {channel: bytearray() for channel in (_STDOUT, _STDERR, _STATUS)}
-    with closing(transport.websocket(f"{pod_path}/exec", query, _PROTOCOL)) as stream:
+    with closing(transport.websocket(f"{pod_path}/exec", query, _PROTOCOL)) as stream, ExitStack() as cleanup:
         stream.settimeout(timeout)
+        # Each byte, also of a ping, starts the timeout of the socket anew.
+        timer = threading.Timer(timeout, stream.abort)
+        timer.daemon = True
+        timer.start()
+        cleanup.callback(timer.cancel)
         # A command may end before it has read its input. Its output tells why.
         with suppress(OSError, WebSocketException):
             for start in range(0, len(stdin), _MESSAGE_BYTES):

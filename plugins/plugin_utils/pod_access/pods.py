@@ -37,7 +37,7 @@ _THREADS = 8
 _PATIENCE, _PATIENCE_IF_NOT_READY = 180, 30
 #: Seconds between two lists of the pods, and what each pod adds to that.
 _PAUSE, _PAUSE_PER_POD = 0.5, 0.005
-_PAGE_SIZE, _TIMEOUT = 500, 60
+_PAGE_SIZE = 500
 
 
 @dataclass
@@ -126,6 +126,9 @@ class Pods:
             if was_deleted:
                 return []
             manifests = self.manifests
+            if self._by_node or self._job_uid:
+                # A server that was given up may be back, and the pods are privileged.
+                self._transport.limit.reason = ""
             if self._by_node:
                 try:
                     self._transport.send("delete", manifests.pods_path, None, {"labelSelector": manifests.selector})
@@ -149,7 +152,8 @@ class Pods:
 
     def _list(self, resource: Resource, convert: Callable[[dict[str, Any]], Any]) -> list[Any]:
         transport = self._transport
-        return list_resource(transport.server, Pager(transport, _PAGE_SIZE, _TIMEOUT), resource, convert).items
+        pager = Pager(transport, _PAGE_SIZE, transport.limit.timeout)
+        return list_resource(transport.server, pager, resource, convert).items
 
     def _prepare(self, image: str) -> Nodes:
         """Check the rights, read the Nodes, and create the Job. Raises :class:`Refusal`."""

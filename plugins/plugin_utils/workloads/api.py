@@ -14,16 +14,20 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_group
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import Pager, Resource
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, NotServed, list_resource
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import reduce_workload
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import read_marker
 
 
-def read_workloads(api: Mapping[str, Any], resources: Mapping[str, Resource], notes: list[str]) -> list[Any]:
+def read_workloads(api: Mapping[str, Any], resources: Mapping[str, Resource], notes: list[str],
+                   limit: TimeLimit) -> list[Any]:
     """Return the reduced objects of each kind with a marker. ``api``: the option of ``cluster_snapshot``."""
     items: list[Any] = []
     forbidden: dict[str, None] = {}
-    with connected(api) as new_transport, closing(new_transport()) as transport:
+    #: The kinds that were not read, by the reason.
+    unread: dict[str, list[str]] = {}
+    with connected(api, limit) as new_transport, closing(new_transport()) as transport:
         pager = Pager(transport, api["page_size"], api["timeout"])
         groups = CalicoGroups(pager)
         for kind, resource in resources.items():
@@ -36,8 +40,11 @@ def read_workloads(api: Mapping[str, Any], resources: Mapping[str, Resource], no
             except NotServed:
                 continue
             except ClusterFileError as error:
-                notes.append(f"objects of the kind {kind} are not checked: {error}")
+                unread.setdefault(f"api: {transport.server}: {limit.reason}" if limit.reason else str(error),
+                                  []).append(kind)
                 transport.close()
+    notes += [f"objects of the kind{'s' if len(kinds) > 1 else ''} {', '.join(kinds)} are not checked: {reason}"
+              for reason, kinds in unread.items()]
     if forbidden:
         notes.append(f"not checked without the verb list for these resources of the API: {', '.join(forbidden)}")
     return items

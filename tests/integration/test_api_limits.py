@@ -1,0 +1,194 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""No read of the API waits for ever, whatever the server does. One that makes progress succeeds."""
+
+from __future__ import annotations
+
+import json
+import os
+import socket
+import threading
+from contextlib import contextmanager, suppress
+from itertools import count
+
+import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster import listing
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.api import read_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.api import read_workloads
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import WORKLOAD_RESOURCES
+from support.waiting import wait_until
+
+OK = b"HTTP/1.1 200 OK\r\nConnection: close\r\n"
+NO_ANSWER = "no answer, or almost none, for 1 seconds"
+
+
+@contextmanager
+def server(answer, scheme="http", **options):
+    """Yield the option ``api`` and the requests. ``answer`` gets a request, and yields bytes and pauses."""
+    requests, ended = [], threading.Event()
+
+    def serve(connection):
+        with connection, suppress(OSError):
+            requests.append(connection.recv(1 << 16))
+            for part in answer(requests[-1]):
+                if isinstance(part, bytes):
+                    connection.sendall(part)
+                elif ended.wait(part):
+                    return
+
+    def accept():
+        with suppress(OSError):
+            while True:
+                threading.Thread(target=serve, args=(listener.accept()[0],), daemon=True).start()
+
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        threading.Thread(target=accept, daemon=True).start()
+        try:
+            yield {"host": f"{scheme}://127.0.0.1:{listener.getsockname()[1]}", "api_key": "token", "page_size": 500,
+                   "timeout": 1, **options}, requests
+        finally:
+            ended.set()
+            listener.shutdown(socket.SHUT_RDWR)
+
+
+def silence(_request):
+    yield 3600
+
+
+def drip(start, piece=b" "):
+    def answer(_request):
+        yield start
+        while True:
+            yield from (piece, 0.05)
+    return answer
+
+
+def page(token="", names=(), padding=0):
+    body = json.dumps({"apiVersion": "v1", "kind": "NodeList", "metadata": {"continue": str(token)},
+                       "items": [{"metadata": {"name": name}} for name in names]}).encode() + b" " * padding
+    return OK + b"Content-Length: %d\r\n\r\n" % len(body) + body
+
+
+def read_nodes(api):
+    return read_api(["Node"], warnings=[], **api)[1]
+
+
+@pytest.mark.parametrize(("answer", "scheme"), [
+    (silence, "http"), (silence, "https"), (drip(b"\x16\x03\x03\x3f\xff"), "https"), (drip(OK + b"Long:"), "http"),
+    (drip(OK + b"\r\n"), "http"), (drip(OK + b"Transfer-Encoding: chunked\r\n\r\n", b"1\r\n \r\n"), "http"),
+    (drip(b"HTTP/1.1 500 Error\r\n\r\n"), "http")],
+    ids=["silence", "silent handshake", "handshake", "headers", "body", "chunks", "error"])
+def test_a_silent_or_dripping_server_gets_one_request(answer, scheme):
+    with server(answer, scheme) as (api, requests):
+        with pytest.raises(ClusterFileError, match=f"/api/v1/nodes: {NO_ANSWER}"):
+            read_nodes(api)
+        assert len(requests) <= 1
+
+
+def test_endless_pages_end(monkeypatch):
+    numbers = count(1)
+    with server(lambda _request: [page(next(numbers))], timeout=60) as (api, _requests):
+        with pytest.raises(ClusterFileError, match=r"total_timeout \(1 seconds\)"):
+            read_nodes({**api, "total_timeout": 1})
+        monkeypatch.setattr(listing, "_MAX_OBJECTS", 5)
+        with pytest.raises(ClusterFileError, match="has not ended after 5 objects"):
+            read_nodes(api)
+    with (server(lambda _request: [page(1 + next(numbers) % 3)], timeout=60) as (api, _requests),
+          pytest.raises(ClusterFileError, match="the same page twice")):
+        read_nodes(api)
+
+
+def test_an_endless_page_ends(monkeypatch):
+    monkeypatch.setattr(listing, "_MAX_PAGE_BYTES", 1 << 20)
+    with (server(drip(OK + b"\r\n", b" " * (1 << 20)), timeout=60) as (api, _requests),
+          pytest.raises(ClusterFileError, match="has not ended after 1048576 bytes")):
+        read_nodes(api)
+
+
+@pytest.mark.slow
+def test_a_list_that_takes_longer_than_the_timeout_succeeds_while_it_makes_progress():
+    def answer(request):
+        response = page(names=["last"]) if b"continue" in request else page("next", ["first"], 40 << 15)
+        for start in range(0, len(response), 1 << 15):
+            yield from (0.1, response[start:start + (1 << 15)])
+
+    with server(answer, timeout=3) as (api, _requests):
+        assert [item["metadata"]["name"] for item in read_nodes(api)] == ["first", "last"]
+
+
+def test_the_kinds_after_a_silent_one_are_named_and_not_requested():
+    notes = []
+    with server(silence) as (api, requests):
+        limit = TimeLimit(api)
+        # No marker says that a kind was read and is empty.
+        assert read_workloads(api, WORKLOAD_RESOURCES, notes, limit) == []
+        assert read_workloads(api, {"Pod": WORKLOAD_RESOURCES["Pod"]}, notes, limit) == []
+        assert len(requests) <= 1
+    assert [NO_ANSWER in note for note in notes] == [True, True]
+    assert f"the kinds {', '.join(WORKLOAD_RESOURCES)} are not checked" in notes[0]
+
+
+def test_explain_has_the_limit():
+    with server(drip(OK + b"\r\n")) as (api, _requests), pytest.raises(ClusterFileError, match=NO_ANSWER):
+        read_objects(parse_names("10.244.1.5", "default/web"), api)
+
+
+def test_the_requests_for_pods_share_one_wait():
+    with server(silence) as (api, requests), connected(api) as new_transport:
+        with pytest.raises(ApiError, match=NO_ANSWER):
+            new_transport().send("post", "/api/v1/namespaces/default/pods", {})
+        with pytest.raises(ApiError, match="not requested after an earlier failure"):
+            new_transport().websocket("/exec", [], "v4.channel.k8s.io")
+        assert len(requests) <= 1
+
+
+def test_a_silent_kubelet_does_not_end_the_requests_for_other_nodes():
+    with (server(lambda request: silence(request) if b"/exec" in request else [page()], timeout=2) as (api, _requests),
+          connected(api) as new_transport):
+        with pytest.raises(ApiError, match="/exec: no answer"):
+            new_transport().websocket("/exec", [], "v4.channel.k8s.io")
+        assert new_transport().send("get", "/api/v1/nodes", None)["kind"] == "NodeList"
+
+
+def test_a_watch_that_drips_ends_and_the_recorder_can_try_again():
+    answer = drip(OK + b"Transfer-Encoding: chunked\r\n\r\n", b"1\r\n \r\n")
+    with server(answer) as (api, requests), connected(api, caller_retries=True) as new_transport:
+        transport = new_transport()
+        for query in ({}, {"watch": "true", "timeoutSeconds": "0"}):
+            with pytest.raises(ApiError, match="^/api/v1/nodes: "):
+                list(transport.get("/api/v1/nodes", query, 1))
+        wait_until(lambda: len(requests) == 2, "both requests have arrived")
+
+
+def kubeconfig(api, script):
+    plugin = {"apiVersion": "client.authentication.k8s.io/v1", "command": "sh", "args": ["-c", script]}
+    return {**api, "host": None, "api_key": None, "kubeconfig": {
+        "current-context": "c", "contexts": [{"name": "c", "context": {"cluster": "c", "user": "c"}}],
+        "clusters": [{"name": "c", "cluster": {"server": api["host"]}}],
+        "users": [{"name": "c", "user": {"exec": plugin}}]}}
+
+
+def test_a_credential_plugin_gives_its_token():
+    login = {"apiVersion": "client.authentication.k8s.io/v1", "kind": "ExecCredential", "status": {"token": "fresh"}}
+    with server(lambda _request: [page()], timeout=60) as (api, requests):
+        assert read_nodes(kubeconfig(api, f"echo '{json.dumps(login)}'")) == []
+    assert b"Bearer fresh" in requests[0]
+
+
+def test_a_credential_plugin_that_hangs_is_ended_with_its_children(tmp_path):
+    os.mkfifo(tmp_path / "pipe")
+    pipe = os.open(tmp_path / "pipe", os.O_RDONLY | os.O_NONBLOCK)
+    with server(silence, timeout=2) as (api, requests), open(pipe, "rb") as output:
+        with pytest.raises(ClusterFileError, match="the credential plugin sh has not finished within 2 seconds"):
+            read_nodes(kubeconfig(api, f"(echo started; sleep 3600) > {tmp_path}/pipe; true"))
+        os.set_blocking(pipe, True)
+        # This returns when no process has the pipe open any more.
+        assert output.read() == b"started\n"
+    assert requests == []
