@@ -13,6 +13,7 @@ fail, for example if an upgrade has replaced the node agent, and that must not h
 
 from __future__ import annotations
 
+import ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks
 import ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes
 import ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript
 import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_edits

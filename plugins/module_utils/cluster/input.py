@@ -18,7 +18,6 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import in_one_group
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import flatten_lists
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError, parse_items, read_file
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
@@ -103,6 +102,8 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
     # The controller has checked a file that it has sent, and an earlier run has checked a copy in the cache.
     if source.sha256 is None and not _sha256(os.path.basename(source.path).removesuffix(CACHE_SUFFIX)):
         warnings += _mistakes_in("cluster", items)
+    # An audit gets its objects in its request, and does not need this.
+    from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import in_one_group
     return in_one_group(items, warnings) if source.sha256 is None else items
 
 
