@@ -5,10 +5,14 @@
 
 from __future__ import annotations
 
+import base64
+import hashlib
 import json
 import os
+import re
 import socket
 import threading
+import time
 from contextlib import contextmanager, suppress
 from itertools import count
 
@@ -16,17 +20,22 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster import listing
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit import recorder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import REQUESTS, UNANSWERED
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.history import History
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.api import read_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.commands import run_command
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.api import read_workloads
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import WORKLOAD_RESOURCES
+from support.ansible_cli import run_ansible
 from support.waiting import wait_until
 
 OK = b"HTTP/1.1 200 OK\r\nConnection: close\r\n"
-NO_ANSWER = "no answer, or almost none, for 1 seconds"
+NO_ANSWER = "no answer, or only single bytes, for 1 seconds"
 
 
 @contextmanager
@@ -165,6 +174,46 @@ def test_a_watch_that_drips_ends_and_the_recorder_can_try_again():
             with pytest.raises(ApiError, match="^/api/v1/nodes: "):
                 list(transport.get("/api/v1/nodes", query, 1))
         wait_until(lambda: len(requests) == 2, "both requests have arrived")
+
+
+def test_the_recorder_tells_all_readers_that_a_confirmation_is_overdue(tmp_path, monkeypatch):
+    monkeypatch.setattr(recorder, "PATIENCE", 0)
+    log = tmp_path / "log"
+    log.touch()
+    (tmp_path / f"log{REQUESTS}").write_text("?")
+    history, problems = History(listing.RESOURCES["Node"], "", {}, [], dict, print), []
+
+    def write(entry):
+        problems.append(entry.value)
+        if entry.value:
+            history.confirmed = time.monotonic()
+        elif UNANSWERED in problems:
+            log.unlink()
+
+    recorder._answer_readers({"log": str(log), "ansible": os.getpid()}, [history], write)
+    assert problems[-2:] == [UNANSWERED, ""]
+
+
+def test_a_command_whose_stream_has_only_pings_ends():
+    def answer(request):
+        key = re.search(rb"Sec-WebSocket-Key: (\S+)", request)[1] + b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
+        return drip(b"HTTP/1.1 101 OK\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Protocol: "
+                    b"v4.channel.k8s.io\r\nSec-WebSocket-Accept: %s\r\n\r\n"
+                    % base64.b64encode(hashlib.sha1(key).digest()), b"\x89\0")(request)
+
+    with (server(answer, timeout=60) as (api, _requests), connected(api) as new_transport,
+          pytest.raises(ApiError, match="the connection ended before the command")):
+        run_command(new_transport(), "/pod", "true", b"", 0.5)
+
+
+@pytest.mark.slow
+def test_the_inventory_has_a_timeout(tmp_path):
+    with server(silence) as (api, _requests):
+        config = kubeconfig(api, "")["kubeconfig"]
+        (tmp_path / "config").write_text(json.dumps({**config, "users": [{"name": "c", "user": {"token": "secret"}}]}))
+        (tmp_path / "c.nodenet.yml").write_text("plugin: metal.nodenet.cluster\nkubeconfig: config\ntimeout: 1\n")
+        done = run_ansible("ansible-inventory", "-i", str(tmp_path / "c.nodenet.yml"), "--list")
+    assert NO_ANSWER in " ".join(done.stderr.split())
 
 
 def kubeconfig(api, script):

@@ -132,7 +132,7 @@ class KubeTransport:
             if time.monotonic() >= ends_at:
                 raise NoAnswer(f"{path}: the answer was not complete in time. Check the API server, or increase the "
                                f"option total_timeout ({self.limit.total:g} seconds)") from None
-            raise NoAnswer(f"{path}: no answer, or almost none, for {seconds:g} seconds. Check the API server"
+            raise NoAnswer(f"{path}: no answer, or only single bytes, for {seconds:g} seconds. Check the API server"
                            f"{', the credential plugin' if plugin_of(self._options) else ''} and the network, or "
                            "increase the option timeout") from None
 
