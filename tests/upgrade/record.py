@@ -87,7 +87,8 @@ def record(folder, run):
         try:
             for number in (1, 2, 3):
                 guard = {"run_id": f"run-{number}", "state_dir": str(folder / "state")}
-                tasks = [{"metal.nodenet.commit_guard": {"state": "armed", "controller": "admin@control", **guard}},
+                tasks = [{"metal.nodenet.commit_guard": {"state": "armed", "controller": "admin@control",
+                                                         "timeout": 3600, **guard}},
                          {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": "modules"},
                           "vars": {"node_guard": guard["run_id"], "node_cluster": f"cluster-{number}.json"}}]
                 if number < 3:
@@ -160,7 +161,10 @@ def record_following(folder, environment):
         api.replace(objects(2)["items"])
         agent.sent = (agent.folder / "agent/nodenet.pyz").resolve()
         with follower(agent) as program:
-            program.wait((agent.folder / "follow/followed.json").exists)
+            # Each module adds its kinds to the file after its own first update.
+            followed = agent.folder / "follow/followed.json"
+            program.wait(lambda: followed.exists() and json.loads(followed.read_text())["items"].keys() >= {
+                "BGPConfiguration", "EndpointSlice", "IPPool", "Pod", "Service"})
         api.replace(objects(3)["items"])
         with moving_endpoint(api):
             run("metal.nodenet.collect", nodenet_cluster_file=None, nodenet_cluster_api={"kubeconfig": kubeconfig},

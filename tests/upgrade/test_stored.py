@@ -25,6 +25,8 @@ from upgrade.record import RELEASES, kernel_state, objects, site, unpack
 
 ALL = sorted(path.name for path in RELEASES.iterdir())
 FIRST = pytest.mark.parametrize("old", ["e3e5924"], indirect=True)
+#: These have no history of runs, and do not know Calico's nftables dataplane.
+FIRST_THREE = pytest.mark.parametrize("old", ["947f4d8", "ca1fb56", "e3e5924"], indirect=True)
 
 
 class OldNode:
@@ -86,6 +88,7 @@ def test_the_armed_run_and_the_one_before_it_are_rolled_back(old):
 
 
 @pytest.mark.sampled(every=3)
+@FIRST_THREE
 def test_the_runs_of_a_node_without_a_history_have_their_names(old):
     def runs():
         return [(run["run_id"], run["outcome"], run["has_snapshot"]) for run in old.agent.guard("gathered")["runs"]]
@@ -146,6 +149,7 @@ def test_a_guard_that_knows_no_nftables_does_not_allow_that_mode(old):
 
 
 @pytest.mark.sampled(every=3)
+@FIRST_THREE
 def test_a_guard_of_a_release_does_not_allow_calico_in_nftables(old):
     result = old.module(objects(3), module=calico_masq, guard="run-3", dataplane="nftables")
     assert "cannot roll back the tables calico" in result["msg"]
@@ -153,6 +157,7 @@ def test_a_guard_of_a_release_does_not_allow_calico_in_nftables(old):
 
 
 @pytest.mark.sampled(every=3)
+@FIRST_THREE
 def test_a_snapshot_of_a_release_leaves_the_tables_calico(old):
     old.node.exec("nft", "add table ip calico; add chain ip calico nat-cali-nat-outgoing")
     old.guard("rolled_back", "run-3")
@@ -161,8 +166,10 @@ def test_a_snapshot_of_a_release_leaves_the_tables_calico(old):
 
 def test_a_plan_accepts_only_its_input(old):
     folder = old.fleet.folder
+    # Snapshots before format 3 have no markers, so a new marker is no other input.
+    has_markers = old.fleet.read(".nodenet/plan.json")["snapshot"].get("format", 1) >= 3
     for number in (2, 3):
-        items = with_markers(reduce_objects(objects(number)["items"]), ["WorkloadEndpoint"])
+        items = with_markers(reduce_objects(objects(number)["items"]), [] if has_markers else ["WorkloadEndpoint"])
         (folder / "now.json.gz").write_bytes(compress_items(items))
         plan = read_plan(str(folder / ".nodenet/plan.json"), "node1", str(folder / "now.json.gz"))
         assert plan["same_input"] == (number == 3)
