@@ -15,6 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_APPLIED
 from support.gates import GATE_CASES, NODE, proxy_config
 
 
@@ -86,3 +87,9 @@ def test_the_option_replaces_detection():
 def test_an_invalid_option_is_refused(gates, message):
     with pytest.raises(ValueError, match=message):
         detect(36, [], feature_gates=gates)
+
+
+def test_no_run_inherits_gates_from_a_configuration_of_format_4():
+    old = {"version": 4, "module": "kube_nat_chains", "params": {"layout": "1.36"}, "explicit": ["layout"], "kept": {}}
+    new = LAST_APPLIED.read(old, "applied")
+    assert (new["params"]["feature_gates"], new["explicit"]) == ({}, ["feature_gates", "layout"])
