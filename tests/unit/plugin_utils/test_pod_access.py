@@ -13,6 +13,7 @@ import pytest
 from ansible.errors import AnsibleActionFail
 from ansible_collections.metal.nodenet.plugins.module_utils import runtime_files
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access import pods as pods_module
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import (
     Output,
@@ -46,6 +47,7 @@ class Api:
             "conditions": [{"type": "Ready", "status": str(f"n{number}" not in not_ready), "message": "no CNI"}]}}
             for number in range(nodes)]
         self.pods, self.statuses, self.requests = [], {}, []
+        self.limit = TimeLimit({"timeout": 60}, is_for_process=True)
         self.refusal = lambda _method, _resource, _body: None
 
     def get(self, path, _query, _timeout):
