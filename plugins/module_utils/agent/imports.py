@@ -21,5 +21,6 @@ import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.dif
 import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.plan
 import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply
 import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.dataplane
+import ansible_collections.metal.nodenet.plugins.module_utils.stored.version_1
 import ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows
 import ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_mixed
