@@ -12,7 +12,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import write_runtime_file
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip, service_loop_block
-from support.calico_agent import both_dataplanes, load_felix, recorded_objects
+from support.calico_agent import RECORDING, both_dataplanes, load_felix, recorded_objects
 from support.calico_nftables import blocks
 from support.guarded import run
 from support.node import node
@@ -149,6 +149,22 @@ def test_the_rules_of_a_stopped_felix_stay(one):
     assert blocks(one) == before
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("path", sorted([*RECORDING.parents[1].glob("cases/*/3.3[03]*.ipset"),
+                                         *RECORDING.parent.glob("*/*.nft")]),
+                         ids=lambda path: f"{path.parent.name}-{path.name}")
+def test_a_task_without_entries_keeps_what_felix_has_written(one, path):
+    if path.suffix == ".nft":
+        one.exec("nft", "-f", str(path))
+    else:
+        lines = sorted(path.read_text().splitlines(keepends=True), key=lambda line: not line.startswith("create"))
+        one.exec("ipset", "restore", text="".join(lines))
+        for family in ("v4", "v6"):
+            one.load(f"ip{family}", path.with_suffix(f".{family}.rules").read_text())
+    for module in OPTION:
+        assert single(one, module, [], check=True)["diff"] == []
+
+
 def test_a_jump_behind_a_firewall_stays_there(one):
     one.iptables("-A", "FORWARD", "-s", "192.0.2.66", "-j", "DROP")
     task(one, service_loop_block, ["10.96.0.0/12"], insert_mode="append")
@@ -236,6 +252,18 @@ def test_the_agent_restores_the_entries_of_all_tasks(nft_agent, dataplane):
     with node() as rebooted:
         add(nft_agent.on(rebooted), "8.0.0.0/8")
         assert_has(rebooted, service_loop_block, [*cidrs, "8.0.0.0/8"], dataplane=dataplane, action="reject")
+
+
+def test_the_entries_of_a_stored_cluster_file_survive_a_reboot(nft_agent, tmp_path):
+    path = tmp_path / "cluster.json"
+    path.write_text(json.dumps({"kind": "List", "items": recorded_objects()}))
+    run(nft_agent, calico_masq, None, cluster=str(path), remote_src=True, node_name="node1")
+    path.unlink()
+    with node() as rebooted:
+        result = run(nft_agent.on(rebooted), calico_masq, None, pools=[pool("9.0.0.0/8")], exclusive=False)
+        assert "does not follow the cluster" in str(result["warnings"])
+        assert_has(rebooted, calico_masq, [pool("9.0.0.0/8"), pool("10.244.0.0/16"), pool("10.50.0.0/16", False),
+                                           pool("fd00:10:244::/48")], dataplane="nftables")
 
 
 @DATAPLANES

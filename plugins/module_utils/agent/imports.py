@@ -16,6 +16,7 @@ from __future__ import annotations
 import ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks
 import ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes
 import ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript
+import ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.state
 import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_edits
 import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff
 import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.plan

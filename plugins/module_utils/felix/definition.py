@@ -12,8 +12,7 @@ from typing import Any, TypeVar
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.state import render_state
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager, dataplane_of
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.state import render_part
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager, dataplane_of, nftables_part
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
@@ -35,4 +34,4 @@ def calico_module(name: str, options: type[_Options],
 
     return ModuleDefinition(name, options, (absent_rules(IPV4).table,), build,
                             lambda family: render_state(absent_rules(family)), partial(detect, absent_rules),
-                            absent_part=lambda family: render_part(absent_rules(family)), **fields)
+                            absent_part=lambda family: nftables_part(absent_rules(family)), **fields)

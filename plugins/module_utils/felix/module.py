@@ -15,7 +15,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import in_nftables, table_error
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.state import render_state
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.state import render_part
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
@@ -100,16 +99,24 @@ class _States:
 
     def desired_part(self, family: str) -> DesiredPart:
         """Return the desired state in nftables."""
-        return render_part(self._desired(family, True), self._options) if family in self._families else DesiredPart()
+        return nftables_part(self._desired(family, True), self._options) if family in self._families else DesiredPart()
 
     def absent_part(self, family: str) -> DesiredPart:
         """Return the absent state in nftables."""
-        return render_part(self._manager.absent(family), self._options) if family in self._families else DesiredPart()
+        if family not in self._families:
+            return DesiredPart()
+        return nftables_part(self._manager.absent(family), self._options)
 
     def _desired(self, family: str, random_fully: bool) -> ManagerRules:
         rules, warnings = self._manager.desired(family, random_fully)
         self.warnings += [*self._manager.input_warnings, *warnings]
         return rules
+
+
+def nftables_part(rules: ManagerRules, options: CalicoOptions | None = None) -> DesiredPart:
+    """Return a desired state in nftables. An audit of a node with iptables does not compile the renderer."""
+    from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.state import render_part
+    return render_part(rules, options)
 
 
 def replaces_other_dataplane(options: CalicoOptions, node: NodeState) -> bool:

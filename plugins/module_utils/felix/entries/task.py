@@ -104,10 +104,9 @@ class _EntryDetector(Generic[Options]):
                                entries)
         if existing.families:
             context.options = replace(context.options, families=options.families, backend=options.backend)
-        if earlier.stored.get("cluster"):
-            warnings.append("exclusive: the last-applied configuration of this module is from a cluster file. A run "
-                            "with that file, or the node agent if it follows the cluster, undoes this task. With "
-                            "remember: true, the node stores a list instead, which does not follow the cluster")
+        if task.remember and earlier.stored.get("cluster"):
+            warnings.append("exclusive: a list of all entries replaces the cluster file in the last-applied "
+                            "configuration of this module. Such a list does not follow the cluster")
         # Tasks that set different options must not keep changing the stored configuration.
         return replace(detection, params=options, detected=detected, table=names.TABLE if options.nftables else "",
                        warnings=[*detection.warnings, *warnings], explicit={*detection.explicit, *earlier.explicit})
