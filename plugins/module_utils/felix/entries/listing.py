@@ -73,6 +73,8 @@ def rendered_listing(states: Iterable[ManagerRules], options: CalicoOptions) -> 
         if options.nftables:
             sets = {name: list(content.elements) for name, content in render_part(rules, options).sets.items()}
         else:
+            # The modules write no rule twice in iptables.
+            chains = {name: list(dict.fromkeys(texts)) for name, texts in chains.items()}
             sets = {addresses.name: list(addresses.members) for addresses in rules.sets}
             set_size = rules.sets[0].max_size if rules.sets else set_size
         parts.update(_owned_parts(rules, chains, sets))

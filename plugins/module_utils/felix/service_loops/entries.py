@@ -50,7 +50,8 @@ def _parse(listing: Listing) -> Contents:
     rules = [match for match in map(_blocking, listing.lines(names.CIDR_BLOCK)) if match]
     entries: Entries = {}
     for cidr in read_cidrs(rule[1] for rule in rules)[0]:
-        entries[cidr.network.text] = [cidr.network.text]
+        # Felix writes a range twice if it is in two lists.
+        entries.setdefault(cidr.network.text, []).append(cidr.network.text)
     if not rules:
         return Contents(entries)
     return Contents(entries, {"action": REJECT if rules[0][2].lower() == REJECT else DROP})
