@@ -12,8 +12,11 @@ from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import ignored_pattern
 from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import run_action
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.client import delete_pods
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
 
 
@@ -35,6 +38,10 @@ class ActionModule(ActionBase):
         arguments = dict(self._task.args)
         if survey := (variables.get("fleet_round") or {}).get("survey"):
             arguments["snapshot"] = {**arguments["snapshot"], "survey": survey}
+        # A node can also hang after its result is recorded, as during real connections.
+        results = results_folder(arguments["results_dir"])
+        arguments["errors"] = {host: message for host, message in TIMED_OUT.all().items()
+                               if not any(module.error for module in read_host(results / host))}
         report = run_action(self, "plan_report", arguments, variables.raw)
         if "plan_json" in report:
             show(printable(f"Review {report['html']}, then pass {report['plan_json']} to apply.yml as nodenet_plan"))

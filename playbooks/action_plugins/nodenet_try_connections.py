@@ -35,9 +35,8 @@ class ActionModule(ActionBase):
             if variables.is_on("nodenet_connect"):
                 use_pod(self, variables, task_vars)
                 result = run_on_node(self, "metal.nodenet.connection_probe", {"request": request}, task_vars)
+                self._remove_tmp_path(self._connection._shell.tmpdir)
         except (AnsibleError, ValueError) as error:
             result = {"failed": True, "msg": str(error)}
-        finally:
-            self._remove_tmp_path(self._connection._shell.tmpdir)
         files.respond(host, result.get("response", ""), one_line(error_of(result)))
         return {"changed": False, "skipped": bool(result.get("failed"))}

@@ -9,12 +9,16 @@ It changes only what is printed. Results of tasks, exit codes and the plays of u
 from __future__ import annotations
 
 import os
+import threading
 from pathlib import Path
-from time import monotonic
+from time import monotonic, sleep
 from typing import Any
 
 import ansible.constants as C
 from ansible.plugins.callback import CallbackBase
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import WAITING
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
 
 DOCUMENTATION = r"""
@@ -24,13 +28,13 @@ short_description: Keep the output of the playbooks short, and show their progre
 description:
   - Leaves out the warning about the discovered interpreter, and the source excerpt of a task that only reports a
     negative result.
-  - Prints how many nodes are done while a task takes long.
+  - Prints how many nodes are done while a task takes long, and which nodes it waits for.
 """
 
 _PLAYBOOKS = Path(__file__).resolve().parents[1]
 _INTERPRETER = "ANSIBLE_PYTHON_INTERPRETER"
-#: Seconds between two lines of progress.
-_INTERVAL = 10
+#: Seconds between two lines of progress, and between two equal ones.
+_INTERVAL, _REPETITION = 10, 60
 
 
 class CallbackModule(CallbackBase):
@@ -43,9 +47,12 @@ class CallbackModule(CallbackBase):
     def __init__(self, *arguments: Any, **options: Any) -> None:
         super().__init__(*arguments, **options)
         self._has_default_interpreter = C.config.get_config_value_and_origin("INTERPRETER_PYTHON")[1] == "default"
-        #: The number of hosts of the play; 0 if it shows no progress.
+        #: The number of hosts of the play; 0 if they are not counted.
         self._total = 0
-        self._done, self._shown_at = 0, 0.0
+        self._done, self._shown_at, self._shown = 0, 0.0, ""
+        self._runs_once = False
+        # Ansible calls no callback while it waits.
+        self._ticker = threading.Thread(target=self._tick, daemon=True)
         #: The hosts on which one of our fail tasks is running.
         self._failing: set[str] = set()
 
@@ -60,10 +67,13 @@ class CallbackModule(CallbackBase):
         # A play with batches names each of them.
         has_progress = is_ours and not play.serial
         self._total = len(play.get_variable_manager()._inventory.get_hosts(play.hosts)) if has_progress else 0
+        if is_ours and not self._ticker.ident:
+            self._ticker.start()
 
-    def v2_playbook_on_task_start(self, _task: Any, is_conditional: bool = False) -> None:
+    def v2_playbook_on_task_start(self, task: Any, is_conditional: bool = False) -> None:
         """Begin to count."""
-        self._done, self._shown_at = 0, monotonic()
+        self._done, self._shown_at, self._shown = 0, monotonic(), ""
+        self._runs_once = task.run_once is True
 
     def v2_runner_on_start(self, host: Any, task: Any) -> None:
         """Hide Ansible's error block for a fail task. The stdout callback still prints its message."""
@@ -78,11 +88,30 @@ class CallbackModule(CallbackBase):
         if not self._failing:
             vars(self._display).pop("_error", None)
         self._done += 1
-        if self._done < self._total and not result._task.run_once and monotonic() - self._shown_at >= _INTERVAL:
-            self._shown_at = monotonic()
-            show(f"{self._done:,} of {self._total:,} nodes")
+        if not result._task.run_once:
+            self._show_progress()
 
     v2_runner_on_failed = v2_runner_on_skipped = v2_runner_on_unreachable = v2_runner_on_ok
+
+    def _tick(self) -> None:
+        while True:
+            sleep(1)
+            if WAITING.all():
+                self._show_progress()
+
+    def _show_progress(self) -> None:
+        quiet = monotonic() - self._shown_at
+        if quiet < _INTERVAL:
+            return
+        parts = []
+        if self._done < self._total and not self._runs_once:
+            parts.append(f"{self._done:,} of {self._total:,} nodes")
+        if waiting := WAITING.all():
+            parts.append(f"waiting for {compact_hosts(sorted(waiting))}")
+        line = ", ".join(parts)
+        if line and (line != self._shown or quiet >= _REPETITION):
+            self._shown_at, self._shown = monotonic(), line
+            show(printable(line))
 
 
 def _is_ours(play_or_task: Any) -> bool:

@@ -10,8 +10,12 @@ playbooks in the directory above.
 from __future__ import annotations
 
 import atexit
+import os
+import signal
+from functools import partial
 from typing import Any
 
+from ansible.errors import AnsibleError
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.armed_guards import ArmedGuards
@@ -27,7 +31,9 @@ DOCUMENTATION = r"""
 name: nodenet_report
 type: aggregate
 short_description: Print the table of plan_report at the end of the output
-description: Prints the table of M(metal.nodenet.plan_report), or what happened on each node, after the recap.
+description:
+  - Prints the table of M(metal.nodenet.plan_report), or what happened on each node, after the recap.
+  - After Ctrl-C or SIGTERM, writes the report with the results of the nodes that are finished.
 """
 
 
@@ -44,14 +50,24 @@ class CallbackModule(CallbackBase):
         self._outcomes: Outcomes | None = None
         self._guards = ArmedGuards()
         self._notes: list[str] = []
+        #: The snapshot of a play that has not yet written its report.
+        self._snapshot: dict[str, Any] | None = None
+        self._has_report = False
         output.printed_at_end = True
         # After Ctrl-C, Ansible calls no callback.
         atexit.register(self._print_interrupted)
+        signal.signal(signal.SIGTERM, partial(self._terminate, os.getpid(), signal.getsignal(signal.SIGTERM)))
+
+    def v2_playbook_on_play_start(self, play: Any) -> None:
+        """Note whether the play writes a report."""
+        self._has_report, self._snapshot = "fleet_dest" in play.vars, None
 
     def v2_runner_on_ok(self, result: Any) -> None:
         """Keep the report of this task, or record what it has changed."""
         if output.REPORT in result._result:
-            self._report = result._result[output.REPORT]
+            self._report, self._snapshot = result._result[output.REPORT], None
+        elif self._has_report and result._task.action == "nodenet_read_cluster":
+            self._snapshot = dict(result._result)
         elif _is_step(result) and result._result.get("hosts"):
             self._report, self._outcomes = "", Outcomes(result._result["hosts"], bool(result._task.check_mode))
         else:
@@ -68,12 +84,31 @@ class CallbackModule(CallbackBase):
 
     def v2_playbook_on_stats(self, _stats: Any) -> None:
         """Print the tables below the recap."""
+        self._snapshot = None
         self._print()
 
+    def _terminate(self, main_process: int, previous: Any, number: int, _frame: Any) -> None:
+        """Report before SIGTERM ends Ansible, as when a CI job is cancelled. The processes of tasks inherit this."""
+        signal.signal(number, previous)
+        try:
+            if os.getpid() == main_process:
+                self._print_interrupted()
+        finally:
+            signal.raise_signal(number)
+
     def _print_interrupted(self) -> None:
+        if self._snapshot is not None:
+            # Runs that end normally need not import all reports in the process that Ansible forks for each task.
+            from ansible_collections.metal.nodenet.plugins.plugin_utils.report.write import write_interrupted_report
+
+            snapshot, self._snapshot = self._snapshot, None
+            try:
+                self._report = write_interrupted_report(snapshot)[output.REPORT]
+            except (AnsibleError, OSError) as error:
+                self._display.warning(printable(f"the report of the finished nodes cannot be written: {error}"))
         if self._outcomes:
             self._notes.append("The playbook was interrupted. A task that had started may still end on its node.")
-            self._print()
+        self._print()
 
     def _print(self) -> None:
         if self._outcomes:

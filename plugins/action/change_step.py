@@ -26,6 +26,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig i
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import IGNORED_BY_FOLLOW
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import NEWER_PYTHON, run_on_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import TIMED_OUT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError, read_results
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
@@ -123,8 +124,10 @@ class ActionModule(ActionBase):
                 dict.fromkeys(filter(None, map(error_of, results.values()))))
             problem = error or (plan and plan.node_problem(host, results))
             if problem:
-                is_lost = any(one.get("unreachable") for one in results.values())
-                groups.setdefault((outcomes.UNREACHABLE if is_lost else outcomes.REFUSED, problem), []).append(host)
+                outcome = outcomes.FAILED if TIMED_OUT.get(host) else outcomes.REFUSED
+                if any(one.get("unreachable") for one in results.values()):
+                    outcome = outcomes.UNREACHABLE
+                groups.setdefault((outcome, problem), []).append(host)
         if not groups:
             return {}
         return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],
@@ -155,6 +158,7 @@ class ActionModule(ActionBase):
         error = self._value("fleet_error")
         if error:
             outcome, note = self._after_failure()
+            error += self._delay_of_batch()
             return {"failed": True, "msg": f"{self._value('inventory_hostname')}: {error}{note}",
                     "outcome": [outcome, error if outcome == outcomes.ROLLED_BACK else error + note]}
         # Ansible removes a host from the run if a task cannot reach it. No rescue section handles that.
@@ -165,9 +169,18 @@ class ActionModule(ActionBase):
                            "rolls back when the guard expires"}
         return self._completed()
 
+    def _delay_of_batch(self) -> str:
+        """Return what to add to the error of a host whose guard has kept running while other hosts did not answer."""
+        silent = TIMED_OUT.all()
+        if not silent or self._value("inventory_hostname") in silent or not self._value("fleet_is_armed"):
+            return ""
+        return f". Its guard kept running while the batch waited for {compact_hosts(list(silent))}"
+
     def _after_failure(self) -> tuple[str, str]:
         """Return the outcome of a host on which a task has failed, and what to add to the error."""
         rollback, failure = self._value("fleet_rollback"), self._value("ansible_failed_result")
+        if rollback.get("failed") and TIMED_OUT.get(self._value("inventory_hostname")):
+            return outcomes.FAILED, ". The node rolls back by itself when its guard expires."
         if rollback.get("failed"):
             return outcomes.UNCONFIRMED, (f". The controller could not roll the node back ({error_of(rollback)}). The "
                                           "node rolls back by itself when its guard expires.")

@@ -147,11 +147,12 @@ class ActionModule(ActionBase):
 
     def _run_on_node(self, module: str, **arguments: Any) -> dict[str, Any]:
         try:
-            return run_on_node(self, f"metal.nodenet.{module}", arguments, self._variables)
+            try:
+                return run_on_node(self, f"metal.nodenet.{module}", arguments, self._variables)
+            finally:
+                self._remove_tmp_path(self._connection._shell.tmpdir)
         except AnsibleError as error:
             return {"failed": True, "unreachable": isinstance(error, AnsibleConnectionFailure), "msg": error.message}
-        finally:
-            self._remove_tmp_path(self._connection._shell.tmpdir)
 
     def _params_of(self, node: str) -> ProxyParams:
         """Return the options of kube-proxy that an audit of this node would get from its variables."""

@@ -56,6 +56,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.node.audit_code impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import use_pod
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.pending import FINISHED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import (
     SUSPICIOUS_INPUT,
     UNREACHABLE,
@@ -104,6 +105,7 @@ class ActionModule(ActionBase):
         if recorder:
             recorder.write(result)
             if self._variables.is_on("nodenet_results_only"):
+                FINISHED.add(host)
                 # The report shows the rest. Ansible keeps the results of all hosts in one process.
                 return {"changed": False, "skipped": result["verdict"] == FAILED, "verdict": result["verdict"]}
         return without_index(result)

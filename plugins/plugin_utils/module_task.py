@@ -13,6 +13,7 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import with_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.diff import with_explained_diff
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.pending import note_recorded
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder, without_index
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Options, Variables, task_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
@@ -44,6 +45,7 @@ def run_task(task: Any, variables: Variables, run_module: Callable[[Options], di
     except AnsibleError as error:
         result = {"failed": True, "msg": error.message}
     recorder.write(result)
+    note_recorded(module, result, variables)
     # The task of a host that failed is shown as skipped. The report shows the error. Check mode changes nothing.
     return {"changed": bool(result.get("changed")) and not task.check_mode, "skipped": bool(result.get("failed")),
             "unreachable_node": "unreachable" in result}

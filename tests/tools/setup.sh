@@ -51,7 +51,8 @@ install_debian_packages() {
         bench) commands="$commands sysctl:procps" ;;
         lint) commands="git:git shellcheck:shellcheck" ;;
         test) commands="$commands $for_tests" ;;
-        slow) commands="$commands $for_tests shellcheck:shellcheck podman:podman chromium:chromium" ;;
+        slow) commands="$commands $for_tests shellcheck:shellcheck podman:podman chromium:chromium
+            ssh:openssh-client sshd:openssh-server" ;;
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
             depmod:kmod qemu-system-x86_64:qemu-system-x86" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables

@@ -18,6 +18,7 @@ from ansible.plugins.connection import ConnectionBase
 from ansible.plugins.loader import get_shell_plugin
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import limit_connection
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.client import RUN, START, ask, start_keeper
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import Output, PodError, Target
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import (
@@ -98,6 +99,7 @@ def use_pod(action: Any, variables: Variables, task_vars: Any, node: str = "") -
         _start(variables, [target])
     action._connection = PodConnection(action._play_context,
                                        lambda command, stdin: _ask(variables, RUN, target, command, stdin))
+    limit_connection(action, variables)
     (task_vars["ansible_delegated_vars"][delegate] if delegate else task_vars)["ansible_python_interpreter"] = "python3"
     return True
 

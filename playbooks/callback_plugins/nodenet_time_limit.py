@@ -1,0 +1,42 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Gives each task in the plays of the directory above the limit ``nodenet_node_timeout``."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible.plugins.action import ActionBase
+from ansible.plugins.callback import CallbackBase
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import TIMED_OUT, limit_connection
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+
+DOCUMENTATION = r"""
+name: nodenet_time_limit
+type: aggregate
+short_description: Fail a node that does not answer
+description: Limits each command and file transfer on a node, in the plays of the collection only.
+"""
+
+_UNLIMITED_RUN = ActionBase.run
+
+
+def _limited_run(action: Any, tmp: None = None, task_vars: dict[str, Any] | None = None) -> Any:
+    """Replace ``ActionBase.run``. Each action plugin calls it first, and Ansible has no hook for all connections."""
+    if task_vars:
+        limit_connection(action, Variables.of_task(action, task_vars))
+    return _UNLIMITED_RUN(action, tmp, task_vars)
+
+
+class CallbackModule(CallbackBase):
+    """Follow the plays. Ansible forks the processes of their tasks from this one."""
+
+    CALLBACK_VERSION = 2.0
+    CALLBACK_TYPE = "aggregate"
+    CALLBACK_NAME = "nodenet_time_limit"
+
+    def v2_playbook_on_play_start(self, play: Any) -> None:
+        """Switch the limit on or off. A play of the user may have repaired a node since it has timed out."""
+        TIMED_OUT.clear()
+        ActionBase.run = _limited_run if play.get_ds().get("hosts") == "{{ fleet_hosts }}" else _UNLIMITED_RUN

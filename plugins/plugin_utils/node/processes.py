@@ -1,0 +1,59 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Ends the processes on the controller that belong to a command which hangs."""
+
+from __future__ import annotations
+
+import os
+import signal
+import subprocess
+from collections import defaultdict
+from collections.abc import Iterator
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+#: Seconds for a program that talks only to the controller.
+_TIMEOUT = 10
+
+
+def kill_commands() -> None:
+    """Kill the children of this process with their descendants: ssh, or the module of a local connection."""
+    children = defaultdict(list)
+    for pid, parent in _parents():
+        children[parent].append(pid)
+    doomed = []
+    for pid in children[os.getpid()]:
+        with suppress(OSError):
+            # A child in another session serves all hosts, see background.py.
+            if os.getsid(pid) == os.getsid(0):
+                doomed.append(pid)
+    while doomed:
+        pid = doomed.pop()
+        doomed += children.pop(pid, ())
+        with suppress(OSError):
+            os.kill(pid, signal.SIGKILL)
+
+
+def end_shared_ssh(connection: Any) -> None:
+    """End the process of SSH's ControlPersist. It is nobody's child, and stays for as long as a session is frozen."""
+    if connection.transport != "ssh":
+        return
+    # The public method reset() only makes the process refuse new sessions.
+    with suppress(OSError, subprocess.TimeoutExpired):
+        command = connection._build_command(connection.get_option("ssh_executable"), "ssh", "-O", "exit",
+                                            connection.host)
+        subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=_TIMEOUT, check=False)
+
+
+def _parents() -> Iterator[tuple[int, int]]:
+    """Yield each process with its parent. Containers often have no ps, and macOS has no /proc."""
+    if not os.path.exists("/proc/self/stat"):
+        listing = subprocess.run(["ps", "-A", "-o", "pid=", "-o", "ppid="], capture_output=True, timeout=_TIMEOUT,
+                                 check=False)
+        yield from ((int(pid), int(parent)) for pid, parent in map(bytes.split, listing.stdout.splitlines()))
+        return
+    for pid in filter(str.isdecimal, os.listdir("/proc")):
+        with suppress(OSError, IndexError):
+            yield int(pid), int(Path("/proc", pid, "stat").read_bytes().rpartition(b")")[2].split()[1])

@@ -1,0 +1,47 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Keeps what is needed to write the report of a playbook that is interrupted."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Mapping
+from contextlib import suppress
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
+from ansible_collections.metal.nodenet.plugins.plugin_utils.host_notes import HostNotes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables, audited_modules
+
+#: The hosts whose results are complete.
+FINISHED = HostNotes("finished")
+_FILE = "nodenet-pending-report.json"
+
+
+def note_pending(arguments: Mapping[str, Any], variables: Variables) -> None:
+    """Store the options of the report that a playbook will write. ``arguments``: those of ``plan_report`` at first."""
+    FINISHED.clear()
+    pending = {**arguments, "begin": False, "results_dir": variables.get("nodenet_results_dir")}
+    for option in ("ignore", "fail_on"):
+        if variables.is_defined(f"nodenet_{option}"):
+            pending[option] = variables.get(f"nodenet_{option}")
+    connects = False
+    # The task that uses the variable reports an invalid value.
+    with suppress(ValueError):
+        connects = variables.is_on("fleet_publishes") and variables.is_on("nodenet_connect")
+    write_private(str(results_folder(_FILE)), json.dumps([pending, connects], default=str).encode())
+
+
+def read_pending() -> tuple[dict[str, Any], bool]:
+    """Return the options of ``plan_report``, and whether the report should have real connections."""
+    arguments, connects = json.loads(results_folder(_FILE).read_bytes())
+    return arguments, connects
+
+
+def note_recorded(module: str, result: Mapping[str, Any], variables: Variables) -> None:
+    """Note that a host is finished if this module has failed or is its last one."""
+    with suppress(ValueError):
+        if result.get("failed") or module not in audited_modules(variables, has_calico=False)[:-1]:
+            FINISHED.add(str(variables.raw["inventory_hostname"]))
