@@ -21,6 +21,9 @@
 #   nodenet_commit_confirm          use a guard (default true). Without it, a node keeps its new rules even if a probe
 #                                   fails, and rollback.yml cannot undo the run
 #   nodenet_commit_confirm_timeout  seconds until an unconfirmed node rolls back (default 120)
+#   nodenet_node_timeout            as in plan.yml, but the default is at least twice nodenet_commit_confirm_timeout.
+#                                   A batch waits for a node that hangs, so with the default, the guards of all its
+#                                   nodes roll back. With a limit well below the guard's, the others are confirmed
 #   nodenet_probes                  checks that must succeed before a node is confirmed. Each has a name, optionally
 #                                   from: controller (default node), and one of
 #                                     command: [argv]

@@ -11,6 +11,9 @@
 #                                     pattern matches no host or group, or if --limit leaves none of its hosts
 #   nodenet_slice                     this run is one slice of a job, so that error is only a warning (default: true in
 #                                     a workflow of AWX, otherwise false)
+#   nodenet_node_timeout              in every playbook, the seconds after which a node that has not finished one
+#                                     command or file transfer has failed (default 240, and 1 more for each 50
+#                                     services; 1800 to install packages). See docs/audit.md
 #   nodenet_cluster_file              path of a file on the controller with the cluster's objects (JSON or YAML, also
 #                                     with gzip), of a directory with such files, or several paths with commas between
 #                                     them

@@ -19,6 +19,8 @@
 #   nodenet_pod_image      the image of these pods (default docker.io/library/python:3.13-slim)
 #   nodenet_pod_namespace  their namespace (default kube-system)
 #   nodenet_pod_deadline   seconds after which the cluster deletes them (default 900, and 5 more for each host)
+#   nodenet_node_timeout   seconds after which a node that does not answer has failed (default 240, and 1 more for
+#                          each 50 services). See docs/audit.md
 #   node_name              the name of a host in the cluster (default: its host name in lower case)
 #   nodenet_fail_on        the verdicts that fail the playbook (default [broken, differs, failed])
 #   nodenet_ignore         findings to leave out: codes, or dictionaries with code and subject. See docs/findings.md

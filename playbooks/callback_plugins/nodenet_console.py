@@ -19,7 +19,7 @@ from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import WAITING
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import flush, show
 
 DOCUMENTATION = r"""
 name: nodenet_console
@@ -112,6 +112,7 @@ class CallbackModule(CallbackBase):
         if line and (line != self._shown or quiet >= _REPETITION):
             self._shown_at, self._shown = monotonic(), line
             show(printable(line))
+            flush()
 
 
 def _is_ours(play_or_task: Any) -> bool:

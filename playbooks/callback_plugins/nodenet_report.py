@@ -93,6 +93,7 @@ class CallbackModule(CallbackBase):
         try:
             if os.getpid() == main_process:
                 self._print_interrupted()
+                output.flush()
         finally:
             signal.raise_signal(number)
 

@@ -19,14 +19,13 @@ short_description: Fail a node that does not answer
 description: Limits each command and file transfer on a node, in the plays of the collection only.
 """
 
-_UNLIMITED_RUN = ActionBase.run
+_UNLIMITED_INIT = ActionBase.__init__
 
 
-def _limited_run(action: Any, tmp: None = None, task_vars: dict[str, Any] | None = None) -> Any:
-    """Replace ``ActionBase.run``. Each action plugin calls it first, and Ansible has no hook for all connections."""
-    if task_vars:
-        limit_connection(action, Variables.of_task(action, task_vars))
-    return _UNLIMITED_RUN(action, tmp, task_vars)
+def _limited_init(action: Any, *arguments: Any, **options: Any) -> None:
+    """Replace the constructor of all action plugins, because Ansible has no hook for all connections."""
+    _UNLIMITED_INIT(action, *arguments, **options)
+    limit_connection(action, Variables.of_task(action, action._templar.available_variables))
 
 
 class CallbackModule(CallbackBase):
@@ -39,4 +38,5 @@ class CallbackModule(CallbackBase):
     def v2_playbook_on_play_start(self, play: Any) -> None:
         """Switch the limit on or off. A play of the user may have repaired a node since it has timed out."""
         TIMED_OUT.clear()
-        ActionBase.run = _limited_run if play.get_ds().get("hosts") == "{{ fleet_hosts }}" else _UNLIMITED_RUN
+        works_on_nodes = play.get_ds().get("hosts") == "{{ fleet_hosts }}"
+        ActionBase.__init__ = _limited_init if works_on_nodes else _UNLIMITED_INIT

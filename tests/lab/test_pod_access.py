@@ -242,6 +242,19 @@ def test_a_node_without_a_pod_fails_alone(bare):
         bare.kubectl("delete", "nodes", "silent", "windows")
 
 
+def test_a_node_whose_pod_hangs_fails_alone(bare, tmp_path):
+    python = tmp_path / "python3"
+    python.write_text("#!/bin/sh\nexec sleep 900\n")
+    python.chmod(0o755)
+    (bare.home / "host_vars").mkdir(exist_ok=True)
+    (bare.home / "host_vars/node2.yml").write_text(yaml.safe_dump(
+        {"nodenet_pod_image": bare.build_image("hangs:1", {"/usr/bin/python3": python}), "nodenet_node_timeout": 3}))
+    try:
+        through_pods(bare, "verify").failed("2 nodes: ", "1 failed", "no answer within 3 seconds")
+    finally:
+        (bare.home / "host_vars/node2.yml").unlink()
+
+
 def test_a_run_deletes_only_its_own_pods_also_after_a_failure_and_ctrl_c(bare):
     pid = start_long_audit(bare, "interrupted")
     others = {item["metadata"]["uid"] for item in own_objects(bare)}

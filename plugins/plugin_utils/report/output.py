@@ -5,6 +5,9 @@
 
 from __future__ import annotations
 
+import sys
+from contextlib import suppress
+
 from ansible import constants as C
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
@@ -21,6 +24,13 @@ _TEXT_CALLBACKS = {"default", "minimal", "oneline", "awx_display", "debug", "yam
 def show(text: str) -> None:
     """Print text for people: to standard output, or to standard error if the stdout callback has another format."""
     Display().display(text, stderr=C.DEFAULT_STDOUT_CALLBACK.rpartition(".")[2] not in _TEXT_CALLBACKS)
+
+
+def flush() -> None:
+    """Write what the main process has printed. In a pipe or file, it otherwise appears only with the next task."""
+    # Ansible holds this lock while it forks, so no task inherits a stream that another thread has locked.
+    with Display()._lock, suppress(OSError):
+        sys.stdout.flush()
 
 
 def print_report(lines: list[str]) -> dict[str, str]:
