@@ -39,7 +39,7 @@ class ActionModule(ActionBase):
         if survey := (variables.get("fleet_round") or {}).get("survey"):
             arguments["snapshot"] = {**arguments["snapshot"], "survey": survey}
         # A node can also hang after its result is recorded, as during real connections.
-        results = results_folder(arguments["results_dir"])
+        results = results_folder(arguments.get("results_dir", ""))
         arguments["errors"] = {host: message for host, message in TIMED_OUT.all().items()
                                if not any(module.error for module in read_host(results / host))}
         report = run_action(self, "plan_report", arguments, variables.raw)
