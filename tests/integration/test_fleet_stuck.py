@@ -175,8 +175,8 @@ def test_apply_says_why_the_guard_of_a_healthy_node_has_expired(fleet):
 def test_an_interrupted_playbook_reports_the_finished_nodes(fleet, name, stop, outcome):
     clients, output = freeze_ssh(fleet), fleet.folder / "output"
     with output.open("w") as file, subprocess.Popen(
-            ["ansible-playbook", "-i", "inventory.yml", f"metal.nodenet.{name}"], cwd=fleet.folder, stdout=file,
-            stdin=subprocess.DEVNULL, stderr=file, start_new_session=True) as playbook:
+            ["env", "--default-signal=INT", "ansible-playbook", "-i", "inventory.yml", f"metal.nodenet.{name}"],
+            cwd=fleet.folder, stdout=file, stdin=subprocess.DEVNULL, stderr=file, start_new_session=True) as playbook:
         try:
             wait_until(lambda: hung(fleet) and "1 of 2 nodes, waiting for node2" in output.read_text(), "node1 is done")
         finally:

@@ -148,5 +148,7 @@ class _TimeLimit:
         for ignored in (signal.SIGINT, signal.SIGTERM):
             signal.signal(ignored, signal.SIG_IGN)
         end_shared_ssh(self._connection)
+        # ansible-core 2.18 would connect again to remove this directory.
+        self._connection._shell.tmpdir = None
         signal.signal(number, previous)
         signal.raise_signal(number)
