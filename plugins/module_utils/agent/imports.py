@@ -18,6 +18,7 @@ import ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes
 import ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript
 import ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.state
 import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_edits
+import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_limit
 import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff
 import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.plan
 import ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply

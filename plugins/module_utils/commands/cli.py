@@ -14,7 +14,9 @@ lines explain; 2 if the command line is wrong.
 from __future__ import annotations
 
 import argparse
+import atexit
 import json
+import os
 import sys
 import time
 from collections.abc import Sequence
@@ -119,7 +121,10 @@ def _run(options: argparse.Namespace) -> bool:
     if options.command == "follow":
         from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.follow import follow
 
-        return follow(state_dir, log)
+        follow(state_dir, log)
+        # The threads that watch the cluster may be inside OpenSSL, and crash if it is cleaned up at the exit.
+        atexit.register(os._exit, 0)
+        return True
     from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.heal import heal, restore
 
     return restore(state_dir, log) if options.command == "restore" else heal(state_dir, log)

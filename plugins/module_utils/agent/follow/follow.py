@@ -67,12 +67,11 @@ _SWITCH_INTERVAL = 0.0002
 _TOOL_TUNABLES = "glibc.malloc.hugetlb=1:glibc.malloc.top_pad=33554432"
 
 
-def follow(state_dir: StateDir, log: Log) -> bool:
+def follow(state_dir: StateDir, log: Log) -> None:
     """Follow the cluster until a signal stops the program. Raises ``NetfilterError`` if it cannot start."""
     options = read_options(state_dir)
     with running(FOLLOW):
         _Follower(state_dir, options, log).run()
-    return True
 
 
 class _Follower:

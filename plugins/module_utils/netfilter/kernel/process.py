@@ -12,18 +12,22 @@ import shutil
 import signal
 import subprocess
 import tempfile
+import threading
+import time
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import IO, Any, NoReturn
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_limit import RunningTool, work_limit
 
 #: Directories to search after ``PATH``, which often has no sbin for unprivileged users.
 _SBIN = "/usr/local/sbin:/usr/sbin:/sbin:/usr/local/bin:/usr/bin:/bin"
 
 #: How often :func:`run_to_completion` starts a killed process.
 _MAX_STARTS = 10
+
+#: Most tools end within so many seconds. Only the others are watched.
+_UNWATCHED_SECONDS = 0.2
 
 #: File descriptors that new processes inherit.
 _inherited: list[int] = []
@@ -68,8 +72,7 @@ def run_tool(argv: Sequence[str], text: str | None = None,
             child = (argv[0].launch(start) if isinstance(argv[0], BorrowedTool)
                      else start(env=dict(os.environ, LC_ALL="C", PATH=search_path()), pass_fds=_inherited))
             try:
-                with RunningTool(child.pid, argv, stdout) as tool:
-                    tool.wait(work_limit(text or "") if limit is None else limit)
+                _wait(child.pid, argv, stdout, text or "", limit)
             finally:
                 child.poll()
             result = subprocess.CompletedProcess(argv, child.returncode, _text_of(stdout), _text_of(errors))
@@ -80,6 +83,33 @@ def run_tool(argv: Sequence[str], text: str | None = None,
         raise ToolError(f"{' '.join(argv)} failed with exit code {result.returncode}: {stderr or 'no message'}",
                         argv, result.returncode, stderr)
     return result
+
+
+def _wait(pid: int, argv: Sequence[str], output: IO[bytes], text: str, limit: float | None) -> None:
+    """Wait until a tool ends, or end it. Raises ``ToolTimeoutError``."""
+    started, has_ended = time.monotonic(), threading.Event()
+
+    def await_end() -> None:
+        # Leave the process in the table, so that its id is not used again while it may still be killed.
+        with contextlib.suppress(OSError):
+            os.waitid(os.P_PID, pid, os.WEXITED | os.WNOWAIT)
+        has_ended.set()
+
+    # Popen.wait polls if it has a timeout, and so would delay each call.
+    threading.Thread(target=await_end, daemon=True).start()
+    if has_ended.wait(_UNWATCHED_SECONDS):
+        return
+    # See agent/imports.py.
+    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_limit import (
+        RunningTool,
+        work_limit,
+    )
+
+    tool = RunningTool(pid, argv, output, has_ended)
+    try:
+        tool.wait(started, work_limit(text) if limit is None else limit)
+    finally:
+        tool.end()
 
 
 def _memory_file(name: str, text: str = "") -> IO[bytes]:

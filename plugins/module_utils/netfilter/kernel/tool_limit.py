@@ -58,16 +58,13 @@ def work_limit(text: str) -> float:
 
 
 class RunningTool:
-    """A tool with its children. Leaving the ``with`` block ends it if it still runs. The caller reaps it."""
+    """A tool with its children. ``has_ended`` is set when its first process ends. The caller reaps that."""
 
-    def __init__(self, pid: int, argv: Sequence[str], output: IO[bytes]) -> None:
-        self._pid, self._argv, self._output = pid, argv, output
-        self._has_ended = threading.Event()
+    def __init__(self, pid: int, argv: Sequence[str], output: IO[bytes], has_ended: threading.Event) -> None:
+        self._pid, self._argv, self._output, self._has_ended = pid, argv, output, has_ended
 
-    def __enter__(self) -> RunningTool:
-        return self
-
-    def __exit__(self, *_exception: object) -> None:
+    def end(self) -> None:
+        """Kill the tool if it still runs."""
         if not self._has_ended.is_set():
             killed = kill_tree(self._is_part)
             with suppress(OSError):
@@ -75,11 +72,9 @@ class RunningTool:
             wait_for_end(killed, _EXIT_SECONDS)
             self._has_ended.wait(_LOOK_SECONDS)
 
-    def wait(self, limit: float) -> None:
+    def wait(self, started: float, limit: float) -> None:
         """Wait until the tool ends. Raises ``ToolTimeoutError``."""
-        # Popen.wait polls if it has a timeout, and so would delay each call.
-        threading.Thread(target=self._await_end, daemon=True).start()
-        deadline = time.monotonic() + limit
+        deadline = started + limit
         idle, cpu, lock_wait = 0.0, 0, 0
         while not self._has_ended.wait(min(_LOOK_SECONDS, deadline - time.monotonic())):
             if time.monotonic() >= deadline:
@@ -97,12 +92,6 @@ class RunningTool:
                 for listener in hang_listeners:
                     listener(str(error))
                 raise error
-
-    def _await_end(self) -> None:
-        # Leave the process in the table, so that its id is not used again while it may still be killed.
-        with suppress(OSError):
-            os.waitid(os.P_PID, self._pid, os.WEXITED | os.WNOWAIT)
-        self._has_ended.set()
 
     def _is_part(self, process: Process) -> bool:
         """A child that has lost its parent still writes to the tool's output."""
