@@ -17,6 +17,7 @@ import ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_loc
 import ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes
 import ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript
 import ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.state
+import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.private_copy
 import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_edits
 import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_limit
 import ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff

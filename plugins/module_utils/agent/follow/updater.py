@@ -35,12 +35,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.c
 from ansible_collections.metal.nodenet.plugins.module_utils.memo import Memo
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
-    nft_generation,
     other_backend_fingerprint,
     rules_fingerprint,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import nft_generation
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import describe_counts
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState

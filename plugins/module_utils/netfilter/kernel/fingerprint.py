@@ -8,24 +8,14 @@ from __future__ import annotations
 import ctypes
 import os
 import socket
-import struct
 import sys
 from collections.abc import Sequence
 from contextlib import suppress
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import legacy_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import LEGACY, NFT, Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_NETFILTER,
-    Netlink,
-    attributes,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import nft_generation
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-
-# Constants of linux/netfilter/nf_tables.h: the generation changes with each transaction.
-_GET_GENERATION = 0xA10
-_GENERATION_REQUEST = struct.pack("=BBH", socket.AF_UNSPEC, 0, 0)
-_GENERATION_ID = 1
 
 # Constant of asm-generic/socket.h: a number that no other network namespace has until the next reboot.
 _SO_NETNS_COOKIE = 71
@@ -33,13 +23,6 @@ _SO_NETNS_COOKIE = 71
 # Constants of linux/netfilter_ipv4/ip_tables.h: size and number of the rules in a table.
 _GET_INFO = 64
 _INFO_BYTES = 84
-
-
-def nft_generation() -> int:
-    """Return a number that increases by one with each transaction of nftables. Raises ``OSError``."""
-    with Netlink(NETLINK_NETFILTER) as link:
-        answer = link.request(_GET_GENERATION, _GENERATION_REQUEST)[0]
-    return int.from_bytes(dict(attributes(answer, len(_GENERATION_REQUEST)))[_GENERATION_ID], "big")
 
 
 def nft_identity(generation: int | None) -> str | None:

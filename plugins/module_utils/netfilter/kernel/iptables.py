@@ -11,14 +11,18 @@ from __future__ import annotations
 
 import os
 import re
+import subprocess
 from collections.abc import Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
     LockError,
     SaveFormatError,
     ToolError,
+    ToolTimeoutError,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import contention
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
+    BUILT_IN,
     CHAIN_PREFIXES,
     chain_policies,
     has_chain,
@@ -29,6 +33,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nat
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import is_dormant
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPTABLES_TABLES, IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, chain_lines
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
 
@@ -47,6 +52,10 @@ _LISTED_AT_ONCE = 500
 _VERSION = re.compile(r"v(\d+)\.(\d+)(?:\.(\d+))?")
 _SIMPLE_TARGETS = frozenset({"ACCEPT", "DROP", "RETURN", ""})
 _MAX_EXCERPT_LINES = 20
+#: In the input of ``iptables-restore``: each table with its lines, the chains that these change, and their targets.
+_table_blocks = re.compile(r"(?ms)^\*(\w+)\n(.*?)^COMMIT$").findall
+_changed_chains = re.compile(r"(?m)^(?::|-[A-Z] )(\S+)").findall
+_targets = re.compile(r" -[jg] (\S+)").findall
 
 
 class Iptables:
@@ -109,11 +118,20 @@ class Iptables:
         return Dump(with_placeholders(self.family, dump, chains, self.version), dump.notices,
                     native | dump.native_tables)
 
-    def _save_shown(self, *options: str) -> Dump | None:
+    def _read(self, argv: Sequence[str], tables: Sequence[str], chains: Sequence[str] | None = None,
+              text: str | None = None) -> subprocess.CompletedProcess[str]:
+        """Run a command that lists these tables, or only some chains of them."""
+        if self.backend != NFT:
+            return run_tool(argv, text)
+        return contention.read(argv, text, [contention.Scope(NFT_FAMILIES[self.family], table, chains)
+                                            for table in tables])
+
+    def _save_shown(self, table: str = "") -> Dump | None:
         """Run ``iptables-save``. Return None if it cannot show a table that can be read chain by chain."""
         can_read_chains = self.backend == NFT and bool(self._restore)
         try:
-            result = run_tool([self._save, *options])
+            result = (self._read([self._save, "-t", table], [table]) if table
+                      else self._read([self._save], IPTABLES_TABLES))
         except ToolError as error:
             if can_read_chains and _NOT_SHOWN.search(error.stderr):
                 return None
@@ -137,7 +155,7 @@ class Iptables:
         return dump
 
     def _save_by_table(self) -> Dump:
-        return Dump.joined([self._save_shown("-t", table) or self._save_by_chain(table)
+        return Dump.joined([self._save_shown(table) or self._save_by_chain(table)
                             for table in IPTABLES_TABLES if chain_policies(self.family, table)])
 
     def _save_by_chain(self, table: str) -> Dump:
@@ -153,8 +171,8 @@ class Iptables:
         """Return the rules of chains as ``iptables-save`` would."""
         try:
             # This input changes nothing. One process for each chain would take minutes on a large node.
-            listing = run_tool([self._restore, "--noflush"],
-                               "".join([f"*{table}\n", *(f"-S {chain}\n" for chain in chains), "COMMIT\n"])).stdout
+            listing = self._read([self._restore, "--noflush"], [table], chains,
+                                 "".join([f"*{table}\n", *(f"-S {chain}\n" for chain in chains), "COMMIT\n"])).stdout
         except ToolError as error:
             if not _NOT_SHOWN.search(error.stderr):
                 raise
@@ -192,7 +210,7 @@ class Iptables:
         argv = [self._iptables or base_name(self.family), "-w", str(self._lock_timeout), "-t", table, "-S", chain,
                 *position]
         try:
-            lines = run_tool(argv).stdout.split("\n")
+            lines = self._read(argv, [table], [chain]).stdout.split("\n")
         except ToolError as error:
             if not _NOT_SHOWN.search(error.stderr):
                 raise
@@ -222,12 +240,23 @@ class Iptables:
         )
         delete_before, text, delete_after = split_input(self.family, text, self._not_shown)
         delete_rules(self.family, delete_before)
+        transactions = text.count("\nCOMMIT\n")
         try:
-            run_tool(argv, text)
+            if self.backend == NFT:
+                transactions = contention.write(argv, text, lambda: self._scopes(text), transactions)
+            else:
+                run_tool(argv, text)
+        except (ToolTimeoutError, contention.BusyError):
+            raise
         except ToolError as error:
             raise self._with_failed_lines(error, text) from None
-        Iptables.transactions += text.count("\nCOMMIT\n")
+        Iptables.transactions += transactions
         delete_rules(self.family, delete_after)
+
+    def _scopes(self, text: str) -> list[contention.Scope]:
+        """Return what an input of ``iptables-restore`` works on. The tool creates built-in chains that it misses."""
+        return [contention.Scope(NFT_FAMILIES[self.family], table, set(_changed_chains(lines)),
+                                 {*_targets(lines), *BUILT_IN}) for table, lines in _table_blocks(text)]
 
     def _with_failed_lines(self, error: ToolError, text: str) -> ToolError:
         """Add the table and the lines that may have failed to an error."""

@@ -19,6 +19,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.net
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
 
 _NAMED_NAMESPACES = ("/run/netns/*", "/run/docker/netns/*")
+_CLONE_NEWNET = 0x40000000
 _RTM_NEWNSID, _RTM_GETNSID, _NLM_F_REQUEST, _NETNSA_NSID, _NETNSA_FD = 88, 90, 1, 1, 3
 #: The header of netlink with an empty ``rtgenmsg``, and an attribute with a number.
 _HEADER, _NUMBER = struct.Struct("=IHH12x"), struct.Struct("=HHi")
@@ -37,6 +38,17 @@ def run_in(namespace: int, action: Callable[[], _Result]) -> _Result:
     # Only the new thread changes its namespace. A socket stays in the namespace in which it was created.
     with ThreadPoolExecutor(1) as thread:
         return thread.submit(enter_and_run).result()
+
+
+def run_in_new_network(action: Callable[[], _Result]) -> _Result:
+    """Return what an action returns in an empty network namespace, which ends with it. Raises ``OSError``."""
+    def create_and_run() -> _Result:
+        if ctypes.CDLL(None, use_errno=True).unshare(_CLONE_NEWNET):
+            raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
+        return action()
+
+    with ThreadPoolExecutor(1) as thread:
+        return thread.submit(create_and_run).result()
 
 
 def in_pods(is_wanted: Callable[[str], bool], action: Callable[[int, list[str]], _Result]) -> list[_Result]:

@@ -60,8 +60,8 @@ def delete_rules(family: str, handles: Sequence[RuleHandle]) -> None:
     for table, chain, number in handles:
         try:
             with Netlink(NETLINK_NETFILTER) as link:
-                link.transaction(_DELETE_RULE, table_request(family, table) + name_attribute(RULE_CHAIN, chain)
-                                 + attribute(RULE_HANDLE, number.to_bytes(8, "big")))
+                link.transaction([(_DELETE_RULE, 0, table_request(family, table) + name_attribute(RULE_CHAIN, chain)
+                                   + attribute(RULE_HANDLE, number.to_bytes(8, "big")))])
         except OSError as error:
             if error.errno != errno.ENOENT:
                 raise NetfilterError(f"{family} table {table}: a jump in chain {chain} cannot be deleted: "

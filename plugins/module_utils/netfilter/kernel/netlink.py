@@ -9,7 +9,9 @@ import errno
 import os
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
+from typing import TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
@@ -23,31 +25,48 @@ _NLM_F_DUMP = 0x300
 _NLM_F_DUMP_INTR = 0x10
 _NLMSG_ERROR = 2
 _NLMSG_DONE = 3
+_SOL_NETLINK, _NETLINK_CAP_ACK = 270, 10
+#: Constants of asm-generic/socket.h: the sizes of a socket's buffers, beyond the limits for ordinary users.
+_SO_SNDBUFFORCE, _SO_RCVBUFFORCE = 32, 33
 #: Constants of linux/netfilter/nfnetlink.h: the messages around a transaction, and their body for nftables.
 _BATCH_BEGIN, _BATCH_END, _BATCH_BODY = 0x10, 0x11, struct.pack("!BBH", 0, 0, 10)
+_BATCH_GENERATION = 1
 _HEADER = struct.Struct("=IHHII")
 _ATTRIBUTE = struct.Struct("=HH")
 #: Removes the two flag bits from the type of an attribute.
 _TYPE_MASK = 0x3FFF
 # Constants of linux/netfilter/nf_tables.h.
 _GET_TABLE, _TABLE_NAME, _TABLE_FLAGS, _DORMANT = 0xA01, 1, 2, 1
+_GET_GENERATION, _GENERATION_ID = 0xA10, 1
+#: The attribute with the handle, by request: for tables, chains, rules, sets and other objects.
+_GET_RULE = 0xA07
+_HANDLE = {_GET_TABLE: 4, 0xA04: 2, _GET_RULE: 3, 0xA0A: 16, 0xA13: 6}
 _FAMILY_HEADER = struct.Struct("=BBH")
-_FAMILY_NUMBERS = {IPV4: socket.AF_INET, "ip": socket.AF_INET, IPV6: socket.AF_INET6, "ip6": socket.AF_INET6}
-
+#: The address families by their names in nft.
+NFT_FAMILY_NUMBERS = {"inet": 1, "ip": 2, "arp": 3, "netdev": 5, "bridge": 7, "ip6": 10}
+_FAMILY_NUMBERS = {IPV4: socket.AF_INET, IPV6: socket.AF_INET6, **NFT_FAMILY_NUMBERS}
 _RECEIVE_BYTES = 1 << 18
-_MAX_ATTEMPTS = 5
+_MAX_ATTEMPTS = 20
+#: Seconds to wait for a message of the kernel.
+_SILENCE_SECONDS = 60
+
+#: Kind, flags and body.
+Message = tuple[int, int, bytes]
+_Socket = TypeVar("_Socket", bound="Netlink")
 
 
 class Netlink:
     """A netlink socket. Use it as a context manager. All methods raise ``OSError``."""
 
-    def __init__(self, protocol: int) -> None:
+    def __init__(self, protocol: int, groups: int = 0, buffer_bytes: int = _RECEIVE_BYTES * 8) -> None:
+        """``groups``: the mask of the multicast groups whose notifications it receives."""
         self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, protocol)
-        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, _RECEIVE_BYTES * 8)
-        self._socket.bind((0, 0))
+        self._set_buffer(_SO_RCVBUFFORCE, socket.SO_RCVBUF, buffer_bytes)
+        self._socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVTIMEO, struct.pack("@ll", _SILENCE_SECONDS, 0))
+        self._socket.bind((0, groups))
         self._sequence = 0
 
-    def __enter__(self) -> Netlink:
+    def __enter__(self: _Socket) -> _Socket:
         return self
 
     def __exit__(self, *_exception: object) -> None:
@@ -56,54 +75,109 @@ class Netlink:
     def dump(self, kind: int, body: bytes) -> list[bytes]:
         """Return all messages that answer a dump request. Repeat it if the kernel reports an inconsistent result."""
         for _attempt in range(_MAX_ATTEMPTS):
-            self._send((kind, _NLM_F_REQUEST | _NLM_F_DUMP, body))
-            messages, consistent = self._receive()
+            messages, consistent = self.dump_once(kind, body)
             if consistent:
                 return messages
-        raise OSError(errno.EINTR, f"the kernel's list changed during each of {_MAX_ATTEMPTS} reads")
+        raise _always_changed()
 
-    def request(self, kind: int, body: bytes) -> list[bytes]:
+    def dump_once(self, kind: int, body: bytes) -> tuple[list[bytes], bool]:
+        """Return all messages that answer a dump request, and whether the kernel vouches for their consistency."""
+        self._send(kind, _NLM_F_DUMP, body)
+        return self._receive()
+
+    def request(self, kind: int, body: bytes, flags: int = 0) -> list[bytes]:
         """Send a request, wait until the kernel confirms it, and return its answer."""
-        self._send((kind, _NLM_F_REQUEST | _NLM_F_ACK, body))
+        self._send(kind, _NLM_F_ACK | flags, body)
         return self._receive()[0]
 
-    def transaction(self, kind: int, body: bytes) -> None:
-        """Send a request that changes nftables, and wait until the kernel confirms it."""
-        self._send((_BATCH_BEGIN, _NLM_F_REQUEST, _BATCH_BODY), (kind, _NLM_F_REQUEST | _NLM_F_ACK, body),
-                   (_BATCH_END, _NLM_F_REQUEST, _BATCH_BODY))
-        self._receive()
+    def transaction(self, messages: Sequence[Message]) -> None:
+        """Change nftables in one transaction."""
+        self.commit(encode_transaction(messages))
 
-    def _send(self, *messages: tuple[int, int, bytes]) -> None:
+    def commit(self, transaction: bytearray, generation: int = 0) -> None:
+        """Send a result of ``encode_transaction``. With a generation, it fails with ``ERESTART`` in any other one."""
+        self._set_buffer(_SO_SNDBUFFORCE, socket.SO_SNDBUF, _RECEIVE_BYTES + len(transaction))
+        # An error does not repeat its request then.
+        self._socket.setsockopt(_SOL_NETLINK, _NETLINK_CAP_ACK, 1)
+        struct.pack_into("!I", transaction, _HEADER.size + len(_BATCH_BODY) + _ATTRIBUTE.size, generation)
+        self._socket.send(transaction)
+        # The kernel has finished when send returns. It answers only with errors.
+        try:
+            with suppress(BlockingIOError):
+                for kind, _flags, _sequence, body in _messages(self._socket.recv(_RECEIVE_BYTES, socket.MSG_DONTWAIT)):
+                    if kind == _NLMSG_ERROR:
+                        _raise_error(body)
+        finally:
+            self.discard_notifications()
+
+    def notifications(self) -> list[tuple[int, bytes]]:
+        """Wait for notifications, and return kind and body of some. ``ENOBUFS`` means that others were lost."""
+        return [(kind, body) for kind, _flags, _sequence, body in _messages(self._socket.recv(_RECEIVE_BYTES))]
+
+    def discard_notifications(self) -> None:
+        """Drop all messages that wait to be read."""
+        while True:
+            try:
+                self._socket.recv(1, socket.MSG_DONTWAIT)
+            except BlockingIOError:
+                return
+            except OSError as error:
+                if error.errno != errno.ENOBUFS:
+                    raise
+
+    def _set_buffer(self, forced_option: int, option: int, size: int) -> None:
+        try:
+            self._socket.setsockopt(socket.SOL_SOCKET, forced_option, size)
+        except PermissionError:
+            self._socket.setsockopt(socket.SOL_SOCKET, option, size)
+
+    def _send(self, kind: int, flags: int, body: bytes) -> None:
         self._sequence += 1
-        self._socket.send(b"".join(_HEADER.pack(_HEADER.size + len(body), kind, flags, self._sequence, 0) + body
-                                   for kind, flags, body in messages))
+        self._socket.send(_encode(kind, flags, body, self._sequence))
 
     def _receive(self) -> tuple[list[bytes], bool]:
         """Return all messages of an answer, and whether they are consistent."""
         messages: list[bytes] = []
         consistent = True
         while True:
-            data = self._socket.recv(_RECEIVE_BYTES)
-            start = 0
-            while start + _HEADER.size <= len(data):
-                length, kind, flags, sequence, _port = _HEADER.unpack_from(data, start)
-                body = data[start + _HEADER.size:start + length]
-                start += (length + 3) & ~3
+            for kind, flags, sequence, body in _messages(self._socket.recv(_RECEIVE_BYTES)):
                 if sequence != self._sequence:
                     continue
                 consistent = consistent and not flags & _NLM_F_DUMP_INTR
-                if kind == _NLMSG_DONE:
-                    return messages, consistent
-                if kind == _NLMSG_ERROR:
+                # A dump that fails after it has begun has the error in its last message.
+                if kind in (_NLMSG_DONE, _NLMSG_ERROR):
                     _raise_error(body)
                     return messages, consistent
                 messages.append(body)
 
 
+def encode_transaction(messages: Sequence[Message]) -> bytearray:
+    """Return messages for nftables as one transaction."""
+    begin = (_BATCH_BEGIN, 0, _BATCH_BODY + attribute(_BATCH_GENERATION, bytes(4)))
+    return bytearray().join([_encode(*message) for message in (begin, *messages, (_BATCH_END, 0, _BATCH_BODY))])
+
+
+def _encode(kind: int, flags: int, body: bytes, sequence: int = 0) -> bytes:
+    return _HEADER.pack(_HEADER.size + len(body), kind, _NLM_F_REQUEST | flags, sequence, 0) + body
+
+
+def _messages(data: bytes) -> Iterator[tuple[int, int, int, bytes]]:
+    """Yield kind, flags, sequence number and body of each message."""
+    start = 0
+    while start + _HEADER.size <= len(data):
+        length, kind, flags, sequence, _port = _HEADER.unpack_from(data, start)
+        yield kind, flags, sequence, data[start + _HEADER.size:start + length]
+        start += (length + 3) & ~3
+
+
+def _always_changed() -> OSError:
+    return OSError(errno.EINTR, f"the kernel's list changed during each of {_MAX_ATTEMPTS} reads")
+
+
 def _raise_error(body: bytes) -> None:
     """Raise the error of an error message. Code 0 confirms a request."""
-    code = struct.unpack_from("=i", body)[0]
-    if code:
+    code = struct.unpack_from("=i", body)[0] if body else 0
+    if code < 0:
         raise OSError(-code, os.strerror(-code))
 
 
@@ -143,16 +217,50 @@ def table_objects(family: str, table: str, kind: int, selector: bytes = b"",
 
     ``is_single``: the request names one object.
     """
+    request = table_request(family, table) + selector
     try:
         with Netlink(NETLINK_NETFILTER) as link:
-            messages = (link.request if is_single else link.dump)(kind, table_request(family, table) + selector)
+            return _of_table(table, link.request(kind, request)) if is_single else _list(link, table, kind, request)
     except OSError as error:
         if error.errno == errno.ENOENT:
             return []
         raise NetfilterError(f"table {family} {table} cannot be read from the kernel: {error}") from None
+
+
+def _of_table(table: str, messages: Sequence[bytes]) -> list[dict[int, bytes]]:
     # For some kinds, the kernel sends the objects of all tables.
     objects = (dict(attributes(message, _FAMILY_HEADER.size)) for message in messages)
     return [fields for fields in objects if text_of(fields.get(_TABLE_NAME, b"")) == table]
+
+
+def _list(link: Netlink, table: str, kind: int, request: bytes) -> list[dict[int, bytes]]:
+    """Return a complete list, although the kernel doubts each one during which any table has changed.
+
+    A long list arrives in parts, and can lack an object if one before it is deleted in between. So a second read must
+    confirm the first. Chains and sets may be created meanwhile, which their higher handles show.
+    """
+    earlier: dict[bytes, dict[int, bytes]] | None = None
+    for _attempt in range(_MAX_ATTEMPTS):
+        messages, consistent = link.dump_once(kind, request)
+        objects = _of_table(table, messages)
+        if consistent:
+            return objects
+        later = {fields[_HANDLE[kind]] if kind in _HANDLE else repr(fields).encode(): fields for fields in objects}
+        if earlier is not None:
+            if list(later) == list(earlier):
+                return list(later.values())
+            newest = max(earlier, default=b"")
+            if kind in _HANDLE and kind != _GET_RULE and all(handle > newest for handle in later.keys() - earlier):
+                return list({**earlier, **later}.values())
+        earlier = later
+    raise _always_changed()
+
+
+def nft_generation() -> int:
+    """Return a number that increases by one with each transaction of nftables. Raises ``OSError``."""
+    with Netlink(NETLINK_NETFILTER) as link:
+        answer = link.request(_GET_GENERATION, bytes(_FAMILY_HEADER.size))[0]
+    return int.from_bytes(dict(attributes(answer, _FAMILY_HEADER.size))[_GENERATION_ID], "big")
 
 
 def is_dormant(family: str, table: str) -> bool:

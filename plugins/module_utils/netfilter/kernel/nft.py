@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+import errno
+import re
 import struct
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
@@ -15,15 +17,17 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
     NetfilterError,
     ToolError,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import contention
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
+    NFT_FAMILY_NUMBERS,
     Netlink,
     attributes,
     name_attribute,
     table_objects,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool, run_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
 
 # Constants of linux/netfilter/nf_tables.h.
 _GET_RULE = 0xA07
@@ -35,7 +39,12 @@ _NFTA_TABLE_NAME, _NFTA_TABLE_USE, _NFTA_TABLE_HANDLE = 1, 3, 4
 _NFT_GET_SET, _SET_TABLE, _SET_USER_DATA = 0xA0A, 1, 13
 #: What nft stores with a set: the entries for keys and values, and the kind of a constant expression.
 _TYPE_EXPRESSIONS, _CONSTANT = (3, 4), struct.pack("=I", 4)
-_FAMILY_NAMES = {1: "inet", 2: "ip", 3: "arp", 5: "netdev", 7: "bridge", 10: "ip6"}
+_FAMILY_NAMES = {number: name for name, number in NFT_FAMILY_NUMBERS.items()}
+#: The kernel has no nftables, or this process may not use it.
+_UNAVAILABLE = (errno.EPROTONOSUPPORT, errno.EAFNOSUPPORT, errno.EOPNOTSUPP, errno.EINVAL, errno.EPERM)
+#: Family and table of each command in a script, and everything in it that can be the name of a chain.
+_table_of_command = re.compile(r"(?m)^(?:\w+ )?(?:table|chain|rule|set|map|element|counter) (ip6?) (\S+)").findall
+_names = re.compile(r'(?<![^\s"])[A-Za-z_][^\s",;{}]*').findall
 _NFGENMSG = bytes(4)
 _NO_TABLE = "No such file or directory"
 #: The exit code of a program that lacks a library. Its message is the same as for a missing table.
@@ -66,7 +75,8 @@ class Nft:
         """
         words = ["chain", family, name, chain] if chain else ["table", family, name]
         try:
-            return run_tool([self._path, "list", *words]).stdout
+            return contention.read([self._path, "list", *words], None,
+                                   [contention.Scope(family, name, [chain] if chain else None)]).stdout
         except ToolError as error:
             if _NO_TABLE in error.stderr and error.rc != _NOT_LOADED:
                 return None
@@ -77,11 +87,15 @@ class Nft:
             raise
 
     def run(self, script: str) -> None:
-        """Carry out a script as one transaction. Raises ``ToolError``; then nothing has changed."""
+        """Carry out a script as one transaction. Raises ``ToolError``. Unless nft was ended, nothing has changed."""
+        def scopes() -> list[contention.Scope]:
+            chains = set(_names(script))
+            return [contention.Scope(*place, chains) for place in dict.fromkeys(_table_of_command(script))]
+
         if script:
-            run_tool([self._path, "-f", "-"], script)
-            self.transactions += 1
-            Iptables.transactions += 1
+            transactions = contention.write([self._path, "-f", "-"], script, scopes, 1)
+            self.transactions += transactions
+            Iptables.transactions += transactions
 
 
 def has_rules(family: str, table: str, chain: str) -> bool:
@@ -129,12 +143,17 @@ def read_handles(family: str, table: str, chains: Iterable[str]) -> TableHandles
 
 
 def nft_tables() -> list[str]:
-    """Return family and name of each table, such as ``inet firewalld``; none if the kernel has no nftables."""
+    """Return family and name of each table, such as ``inet firewalld``; none if the kernel has no nftables.
+
+    Raises ``NetfilterError``.
+    """
     try:
         with Netlink(NETLINK_NETFILTER) as link:
             messages = link.dump(_NFT_GET_TABLE, _NFGENMSG)
-    except OSError:
-        return []
+    except OSError as error:
+        if error.errno in _UNAVAILABLE:
+            return []
+        raise NetfilterError(f"the tables of nftables cannot be listed: {error}") from None
     return [f"{_FAMILY_NAMES.get(message[0])} {_text(dict(attributes(message, len(_NFGENMSG)))[_NFTA_TABLE_NAME])}"
             for message in messages]
 
@@ -150,7 +169,9 @@ def tables_of_newer_nft() -> list[str]:
     """
     try:
         with Netlink(NETLINK_NETFILTER) as link:
-            sets = [(one[0], dict(attributes(one, len(_NFGENMSG)))) for one in link.dump(_NFT_GET_SET, _NFGENMSG)]
+            # A list of thousands of sets is never consistent on a busy node, and it still has nearly all of them.
+            messages, _consistent = link.dump_once(_NFT_GET_SET, _NFGENMSG)
+        sets = [(message[0], dict(attributes(message, len(_NFGENMSG)))) for message in messages]
     except OSError:
         return []
     return sorted({f"{_FAMILY_NAMES.get(family)} {_text(fields[_SET_TABLE])}" for family, fields in sets

@@ -23,7 +23,8 @@ def has_elements(family: str, table: str, name: str) -> bool | None:
     """Return whether a set has elements; None if it does not exist. ``family``: as nft calls it."""
     try:
         with Netlink(NETLINK_NETFILTER) as link:
-            messages = link.dump(_GET_ELEMENTS, table_request(family, table) + name_attribute(_SET, name))
+            messages, _consistent = link.dump_once(_GET_ELEMENTS,
+                                                   table_request(family, table) + name_attribute(_SET, name))
     except OSError:
         return None
     return any(kind == _ELEMENTS and value for message in messages

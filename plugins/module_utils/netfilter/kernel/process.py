@@ -58,12 +58,13 @@ def find_tool(name: str) -> str | None:
     return shutil.which(name, path=search_path())
 
 
-def run_tool(argv: Sequence[str], text: str | None = None,
-             limit: float | None = None) -> subprocess.CompletedProcess[str]:
+def run_tool(argv: Sequence[str], text: str | None = None, limit: float | None = None,
+             watch: Callable[[], None] | None = None) -> subprocess.CompletedProcess[str]:
     """Run a command with ``text`` as its standard input. Raises ``ToolError`` if it fails.
 
     If it hangs, or still runs after ``limit`` seconds, it is killed with its children, and the error is a
-    ``ToolTimeoutError``. The default limit is long and grows with the input; see ``tool_limit.py``.
+    ``ToolTimeoutError``. The default limit is long and grows with the input; see ``tool_limit.py``. ``watch`` is
+    called about ten times a second, and can end the command with an exception.
     """
     try:
         with _memory_file("input", text or "") as stdin, _memory_file("output") as stdout, \
@@ -72,7 +73,7 @@ def run_tool(argv: Sequence[str], text: str | None = None,
             child = (argv[0].launch(start) if isinstance(argv[0], BorrowedTool)
                      else start(env=dict(os.environ, LC_ALL="C", PATH=search_path()), pass_fds=_inherited))
             try:
-                _wait(child.pid, argv, stdout, text or "", limit)
+                _wait(child.pid, argv, stdout, text or "", limit, watch)
             finally:
                 child.poll()
             result = subprocess.CompletedProcess(argv, child.returncode, _text_of(stdout), _text_of(errors))
@@ -85,7 +86,8 @@ def run_tool(argv: Sequence[str], text: str | None = None,
     return result
 
 
-def _wait(pid: int, argv: Sequence[str], output: IO[bytes], text: str, limit: float | None) -> None:
+def _wait(pid: int, argv: Sequence[str], output: IO[bytes], text: str, limit: float | None,
+          watch: Callable[[], None] | None) -> None:
     """Wait until a tool ends, or end it. Raises ``ToolTimeoutError``."""
     started, has_ended = time.monotonic(), threading.Event()
 
@@ -107,7 +109,7 @@ def _wait(pid: int, argv: Sequence[str], output: IO[bytes], text: str, limit: fl
 
     tool = RunningTool(pid, argv, output, has_ended)
     try:
-        tool.wait(started, work_limit(text) if limit is None else limit)
+        tool.wait(started, work_limit(text) if limit is None else limit, watch)
     finally:
         tool.end()
 

@@ -36,6 +36,8 @@ _KERNEL_WAIT_WEIGHT = 1 / 3
 _WORK_SECONDS, _WORK_SECONDS_PER_CHARACTER = 600.0, 60 / 1e6
 #: Seconds between two looks at a tool. Its end is noticed at once.
 _LOOK_SECONDS = 1.0
+#: Seconds between two calls of a function that watches a tool.
+_WATCH_SECONDS = 0.1
 #: Seconds to wait for a killed tool. The kernel first completes a transaction that it has begun.
 _EXIT_SECONDS = 30.0
 #: Replaces ``_IDLE_SECONDS`` in a program that is about to stop.
@@ -72,11 +74,11 @@ class RunningTool:
             wait_for_end(killed, _EXIT_SECONDS)
             self._has_ended.wait(_LOOK_SECONDS)
 
-    def wait(self, started: float, limit: float) -> None:
-        """Wait until the tool ends. Raises ``ToolTimeoutError``."""
+    def wait(self, started: float, limit: float, watch: Callable[[], None] | None) -> None:
+        """Wait until the tool ends. Raises ``ToolTimeoutError``, and what ``watch`` raises."""
         deadline = started + limit
         idle, cpu, lock_wait = 0.0, 0, 0
-        while not self._has_ended.wait(min(_LOOK_SECONDS, deadline - time.monotonic())):
+        while not self._ends_within(min(_LOOK_SECONDS, deadline - time.monotonic()), watch):
             if time.monotonic() >= deadline:
                 raise self._error(f"did not finish within {round(limit, 1):g} seconds", is_idle=False)
             parts = tree(self._is_part)
@@ -92,6 +94,15 @@ class RunningTool:
                 for listener in hang_listeners:
                     listener(str(error))
                 raise error
+
+    def _ends_within(self, seconds: float, watch: Callable[[], None] | None) -> bool:
+        if watch is None:
+            return self._has_ended.wait(seconds)
+        for _call in range(max(1, round(seconds / _WATCH_SECONDS))):
+            watch()
+            if self._has_ended.wait(_WATCH_SECONDS):
+                return True
+        return False
 
     def _is_part(self, process: Process) -> bool:
         """A child that has lost its parent still writes to the tool's output."""

@@ -17,8 +17,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
     LockError,
     NetfilterError,
     ToolError,
+    ToolTimeoutError,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.contention import BusyError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT, Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
     CurrentSet,
@@ -124,13 +126,15 @@ def _write_planned_rules(change: PlannedChange, inputs: Sequence[str], undos: li
     state = change.state
     try:
         _write_rules(state, inputs)
-    except LockError:
+    except (LockError, ToolTimeoutError):
         raise
     except ToolError as error:
         now = state.current.tool.save(tuple(state.desired.tables)).tables
         fresh = PlannedChange(state, plan_family(now, state.desired), ())
         unchanged = restore_inputs(fresh.plan) == restore_inputs(change.plan)
-        if (unchanged and error.rc not in (3, 4)) or (only_as_planned and not unchanged):
+        is_repeatable = error.rc in (3, 4) if unchanged else not only_as_planned
+        # If this run has ended the tool, its own earlier inputs are what has changed.
+        if not (is_repeatable or isinstance(error, BusyError)):
             raise
         undos.append(_undo_of(fresh))
         _write_rules(state, _restore_inputs(state, fresh.plan))
@@ -239,7 +243,10 @@ def undo_change(change: PlannedChange, notes: list[str]) -> list[str]:
     unknown = [one.name for one in change.sets if one.before and one.before.unreadable and one.after]
     notes += [f"Set {name} could not be read before the run, so it keeps its new members" for name in unknown]
     restored = [f"{state.current.label} {table.table}" for table in back.tables if table]
-    _write_rules(state, _restore_inputs(state, back))
+    try:
+        _write_rules(state, _restore_inputs(state, back))
+    except BusyError:
+        _write_rules(state, _restore_inputs(state, undo(change.plan, tool.save(tables).tables)))
     _destroy_sets(state, sets)
     if sets or unknown:
         restored.append(f"{state.current.label} sets")

@@ -9,6 +9,7 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.contention import BusyError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
     current_generation,
 )
@@ -53,6 +54,12 @@ class TableTool:
 
     def write(self, plan: TablePlan) -> None:
         """Carry out a plan. One transaction makes it effective."""
+        try:
+            self._run(plan)
+        except BusyError:
+            self._run(self.plan(self.read(), plan.after))
+
+    def _run(self, plan: TablePlan) -> None:
         for text in scripts(plan, NFT_FAMILIES[self.family], self.name, self._may_stay):
             self._nft.run(text)
 
