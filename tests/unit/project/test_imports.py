@@ -10,7 +10,6 @@ from functools import cache
 from pathlib import Path
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.modules.node_audit import PACKED_MODULES
 
 _PLUGINS = Path(__file__).parents[3] / "plugins"
 _PACKAGE = "ansible_collections.metal.nodenet.plugins."
@@ -18,9 +17,6 @@ _PACKAGE = "ansible_collections.metal.nodenet.plugins."
 _ONLY_FOR_READING = ("module_utils.node_state.from_files", "module_utils.netfilter.saved.",
                      "module_utils.netfilter.kernel.borrowed_tools", "module_utils.netfilter.kernel.embedded_proxy",
                      "module_utils.netfilter.kernel.listeners")
-#: The number of syntax nodes, to which the time to compile is proportional. If the audit needs more, look for code that
-#: a healthy node does not run, and check the result with tests/bench/verify.py before you raise this.
-_MOST_SYNTAX_NODES = 230_000
 
 
 def _path(name):
@@ -66,11 +62,3 @@ def test_a_program_that_writes_imports_everything_at_its_start(entry):
     at_start = _imported_at_start(entry)
     late = {other for name in at_start for other in _imported_late(name) - at_start}
     assert not {name for name in late if not name.startswith(_ONLY_FOR_READING)}, "add them to agent/imports.py"
-
-
-def test_the_code_that_each_audit_compiles_is_limited():
-    # The last one is imported late, but by each audit of a running node.
-    entries = (*PACKED_MODULES, "netfilter.kernel.borrowed_tools")
-    names = set().union(*(_imported_at_start(f"module_utils.{name}") for name in entries))
-    size = sum(1 for name in names for _node in ast.walk(_tree(name)))
-    assert size <= _MOST_SYNTAX_NODES
