@@ -41,7 +41,7 @@ def main(sizes: list[int]) -> None:
 def _measure(host: Node, folder: Path, services: int) -> None:
     objects = cluster(services, 5)
     run_module(host, folder, objects)
-    request = pack(audit_request(objects, mode=host.mode))
+    request = pack(audit_request(objects, mode=host.mode, detect_local={"cidrs": ["10.128.0.0/9"]}))
     clusters = [objects, with_changed_endpoint(objects)]
 
     def audit() -> None:

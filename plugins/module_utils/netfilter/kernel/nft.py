@@ -90,7 +90,8 @@ class Nft:
         """Carry out a script as one transaction. Raises ``ToolError``. Unless nft was ended, nothing has changed."""
         def scopes() -> list[contention.Scope]:
             chains = set(_names(script))
-            return [contention.Scope(*place, chains) for place in dict.fromkeys(_table_of_command(script))]
+            return [contention.Scope(family, table, chains)
+                    for family, table in dict.fromkeys(_table_of_command(script))]
 
         if script:
             transactions = contention.write([self._path, "-f", "-"], script, scopes, 1)
