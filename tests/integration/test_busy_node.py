@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import json
+import re
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import ToolTimeoutError
@@ -13,7 +14,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bus
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
 from support.audits import alarms, audit_live
 from support.busy import BANS, busy, own_chain
-from support.fleet import cluster
+from support.fleet import TOP, cluster
 from support.follower import followed_cluster, follower
 from support.foreign import foreign_part, load_foreign
 
@@ -90,7 +91,14 @@ def test_the_agent_restores_flushed_rules(nft_agent, mode):
     assert rules(nft_agent.node, mode) == before
 
 
-def test_follow_applies_a_change(nft_agent):
+def test_follow_applies_a_change_with_the_rights_of_its_unit(nft_agent, monkeypatch):
+    unit = dict(re.findall(r"(?m)^(\w+)=(.*)", (TOP / "roles/follow/templates/nodenet-follow.service.j2").read_text()))
+    assert "net" in unit["RestrictNamespaces"].split()
+    capabilities = ",".join(["-all", *(name.replace("CAP_", "+").lower()
+                                       for name in unit["CapabilityBoundingSet"].split())])
+    command = nft_agent.command()
+    monkeypatch.setattr(nft_agent, "command", lambda *words: [
+        *command[:4], "setpriv", f"--bounding-set={capabilities}", *command[4:], *words])
     with followed_cluster(nft_agent, objects(1)) as api, busy(nft_agent.node), follower(nft_agent) as program:
         program.wait_for_update()
         api.replace(objects(2))

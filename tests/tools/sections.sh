@@ -6,6 +6,9 @@
 
 section_title=
 section_rows=()
+# Without these, the trap for EXIT sees the code 0 after a signal, and the interrupted section has "passed".
+trap 'exit 130' INT
+trap 'exit 143' TERM
 
 minutes() { printf '%d:%02d' $(($1 / 60)) $(($1 % 60)); }
 
