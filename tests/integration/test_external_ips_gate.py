@@ -94,9 +94,7 @@ def test_an_audit_asks_the_running_kube_proxy(nft_node, tmp_path, metrics, confi
 def test_saved_rules(nft_node, tmp_path, mode):
     apply(nft_node, tmp_path, objects(), mode=mode, feature_gates=OFF)
     path, config = saved(nft_node, mode, tmp_path), proxy_config(mode=mode, featureGates=OFF)
-    result = audit_saved(objects(), path)
-    assert alarms(result) == {}
-    assert result["detected"]["feature_gates"] == {"value": OFF, "source": "rules on the node"}
+    assert alarms(audit_saved([*objects(), config], path)) == {}
     assert "missing" in alarms(audit_saved([*objects(), proxy_config(mode=mode)], path))
     before = [*objects("10.244.1.6"), config]
     assert "stale" in alarms(audit_saved(before, path))
@@ -108,11 +106,11 @@ def test_saved_rules(nft_node, tmp_path, mode):
 
 
 @pytest.mark.parametrize("mode", MODES)
-def test_rules_of_an_older_service_do_not_switch_the_gate_off(nft_node, tmp_path, mode):
-    ports = [{"name": "http", "port": 80, "nodePort": 30080}]
-    node, _service, endpoints = objects()
-    apply(nft_node, tmp_path, [node, service(type="NodePort", ports=ports), endpoints], mode=mode)
-    apply(nft_node, tmp_path, [node, service(type="NodePort", ports=ports, externalIPs=[EXTERNAL]), endpoints])
+def test_a_lost_rule_is_not_taken_for_the_gate(nft_node, tmp_path, mode):
+    # These are the rules of a node on which only that of the external IP was deleted.
+    apply(nft_node, tmp_path, objects(), mode=mode, feature_gates=OFF)
+    assert "missing" in alarms(audit_saved(objects(), saved(nft_node, mode, tmp_path)))
+    assert apply(nft_node, tmp_path, objects())["changed"]
     assert EXTERNAL in rules(nft_node, mode)
 
 

@@ -9,7 +9,6 @@
 from __future__ import annotations
 
 import ansible_collections.metal.nodenet.plugins.module_utils.agent.imports
-import ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.external_ips
 import ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.old_options
 import ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows
 import ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired

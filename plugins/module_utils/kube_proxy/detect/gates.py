@@ -5,7 +5,7 @@
 
 A running kube-proxy tells all gates. Without one, a gate has the value of the ConfigMap, else that of the last-applied
 configuration. Unlike for other options, the ConfigMap comes first: a gate that an administrator switches off there must
-reach nodes whose rules the collection has written. The rules tell only one gate, and only if nothing else is known.
+reach nodes whose rules the collection has written. The rules tell no gate: a rule that was lost would look the same.
 """
 
 from __future__ import annotations
@@ -24,12 +24,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cl
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
     LAST_APPLIED,
-    RULES,
     RUNNING,
     Source,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import (
-    EXTERNAL_IPS_GATE,
     GATE_NAMES,
     GATES,
     LOCALHOST_GATE,
@@ -66,10 +64,6 @@ def with_gates(detection: Detection[ProxyParams], context: RunContext, earlier: 
             sources.append(Source(PROXY_CONFIG, configured))
         if inherited is not None:
             sources.append(Source(LAST_APPLIED, _checked(inherited)))
-    if not sources and FEATURE_GATES not in earlier.explicit and _rules_lack_external_ips(params, objects, context):
-        sources.append(Source(RULES, {EXTERNAL_IPS_GATE: False}))
-        warnings.append(f"{FEATURE_GATES}: the rules on the node are those of {EXTERNAL_IPS_GATE}: false, so this "
-                        f"value is used. Set {FEATURE_GATES} if that is wrong")
     changed = list(_changed_gates(sources, version))
     gates = {name: value for name, value, _origin in changed}
     detected = detection.detected
@@ -115,11 +109,3 @@ def _has_applied_cluster(params: ProxyParams, earlier: EarlierRuns) -> bool:
     """Return whether the last-applied configuration has the same cluster file. Its copy is named by its checksum."""
     applied = os.path.basename(str(earlier.params.get("cluster")))
     return bool(params.cluster_sha256) and applied.partition(".")[0] == params.cluster_sha256
-
-
-def _rules_lack_external_ips(params: ProxyParams, objects: Any, context: RunContext) -> bool:
-    # Most runs have another source, and do not need this.
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.external_ips import (
-        rules_lack_external_ips,
-    )
-    return rules_lack_external_ips(params, objects, context)
