@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import os
 import re
-import subprocess
 from collections.abc import Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
@@ -31,7 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nat
     native_chains,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import is_dormant
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import ToolResult, run_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPTABLES_TABLES, IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, chain_lines
@@ -119,7 +118,7 @@ class Iptables:
                     native | dump.native_tables)
 
     def _read(self, argv: Sequence[str], tables: Sequence[str], chains: Sequence[str] | None = None,
-              text: str | None = None) -> subprocess.CompletedProcess[str]:
+              text: str | None = None) -> ToolResult:
         """Run a command that lists these tables, or only some chains of them."""
         if self.backend != NFT:
             return run_tool(argv, text)

@@ -29,6 +29,9 @@ _MAX_STARTS = 10
 #: Most tools end within so many seconds. Only the others are watched.
 _UNWATCHED_SECONDS = 0.2
 
+#: Exit code and output of a command.
+ToolResult = subprocess.CompletedProcess[str]
+
 #: File descriptors that new processes inherit.
 _inherited: list[int] = []
 
@@ -59,7 +62,7 @@ def find_tool(name: str) -> str | None:
 
 
 def run_tool(argv: Sequence[str], text: str | None = None, limit: float | None = None,
-             watch: Callable[[], None] | None = None) -> subprocess.CompletedProcess[str]:
+             watch: Callable[[], None] | None = None) -> ToolResult:
     """Run a command with ``text`` as its standard input. Raises ``ToolError`` if it fails.
 
     If it hangs, or still runs after ``limit`` seconds, it is killed with its children, and the error is a

@@ -9,7 +9,6 @@ they never finish. A tool that meets such changes is ended, and runs on a privat
 
 from __future__ import annotations
 
-import subprocess
 import time
 from collections import deque
 from collections.abc import Callable, Collection, Sequence
@@ -18,7 +17,7 @@ from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import nft_generation
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import ToolResult, run_tool
 
 #: A tool is ended when this many looks, about ten a second, have seen a change. To end a read has no consequence.
 #: To end a write means to plan again. The last attempt is for a node on which no copy can be made.
@@ -83,7 +82,7 @@ class _Activity:
 _activity = _Activity()
 
 
-def read(argv: Sequence[str], text: str | None, scopes: Sequence[Scope]) -> subprocess.CompletedProcess[str]:
+def read(argv: Sequence[str], text: str | None, scopes: Sequence[Scope]) -> ToolResult:
     """Run a command that changes nothing. Raises ``ToolError``."""
     with suppress(BusyError):
         return _run_directly(argv, text, _READ_PATIENCE)
@@ -115,7 +114,7 @@ def write(argv: Sequence[str], text: str, scopes: Callable[[], Sequence[Scope]],
 
 
 def _run_directly(argv: Sequence[str], text: str | None, patience: int,
-                  note: str = "") -> subprocess.CompletedProcess[str]:
+                  note: str = "") -> ToolResult:
     started, counts = time.monotonic(), [_activity.sample()]
 
     def end_if_starved() -> None:

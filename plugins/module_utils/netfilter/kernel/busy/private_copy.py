@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import errno
 import re
-import subprocess
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import NamedTuple, TypeVar
@@ -35,7 +34,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.net
     Netlink,
     encode_transaction,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import ToolResult, run_tool
 
 #: How often a write starts again because another program has changed its chains.
 _MAX_WRITES = 10
@@ -62,7 +61,7 @@ class _Original(NamedTuple):
     monitor: ChangeMonitor
 
 
-def read_copy(argv: Sequence[str], text: str | None, scopes: Sequence[Scope]) -> subprocess.CompletedProcess[str]:
+def read_copy(argv: Sequence[str], text: str | None, scopes: Sequence[Scope]) -> ToolResult:
     """Run a command that changes nothing. Raises ``ToolError`` and ``CopyError``."""
     with _read_node(scopes) as originals:
         if any(_names_interface_by_index(rule) for original in originals for rule in original.table.rules()):
