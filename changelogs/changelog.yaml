@@ -668,8 +668,88 @@ releases:
     release_date: '2026-12-26'
   0.3.0:
     changes:
-      release_summary: Nothing waits without a limit, and the modules can manage single
-        entries.
+      breaking_changes:
+        - follow role - run the role again. Its unit now has the capability ``SYS_ADMIN``
+          and may create network namespaces, which it needs on a node where other
+          programs change nftables all the time.
+      bugfixes:
+        - All modules - a list that the kernel ends with an error is no longer taken
+          for an empty one.
+        - All modules and the node agent - a command such as ``iptables-restore``
+          that hangs is ended after 20 seconds without work, or after a limit that
+          grows with its input. Before, it kept the node locked without limit.
+        - All modules that write rules warn, also in check mode, if the node agent
+          or the service of the role ``follow`` would undo the task, and name the
+          remedy.
+        - All modules, audits and the node agent - reads, writes and rollbacks now
+          finish while another program, such as fail2ban or Felix, changes nftables
+          many times a second. With many rules they waited without limit, and a guard
+          did not roll back.
+        - With ``remember=true`` and one family in ``families``, ``state=absent``
+          keeps the other family in the last-applied configuration, and ``state=present``
+          warns if the other family is no longer restored.
+        - cluster_snapshot, inventory plugin, playbooks - a server that sends single
+          bytes or endless pages no longer keeps a run waiting, and neither does a
+          credential plugin. A login in a browser that takes more than 60 seconds
+          needs a larger ``timeout``.
+        - cluster_snapshot, inventory plugin, playbooks - an API server that does
+          not answer now costs ``timeout`` once, and not four times for each kind.
+          The kinds of Pods and policies that were not read are named.
+        - commit_guard - a rollback logs who holds the node's lock, and kills a module
+          or another program of the collection that does not release it. A rollback
+          whose command hangs is tried again.
+        - follow - the service reports a command that hangs in its log and in ``status``,
+          and goes on. SIGTERM also ends it while a command hangs or another program
+          holds the lock.
+        - kube_nat_chains, node_audit - the rules now follow the feature gates ``LoadBalancerIPMode``,
+          ``MultiCIDRServiceAllocator``, ``PreferSameTrafficDistribution``, ``ProxyTerminatingEndpoints``,
+          ``ServiceInternalTrafficPolicy``, ``ServiceTrafficDistribution``, ``TopologyAwareHints``,
+          ``AllAlpha`` and ``AllBeta``.
+        - kube_nat_chains, node_audit, explain - with the feature gate ``AllowServiceExternalIPs``
+          off, external IPs no longer get rules, and none are expected. The note ``external-ips-off``
+          names the Services.
+        - node agent - ``heal`` repeats a restore that was killed or could not be
+          undone, even if the marker rules exist.
+        - node role, apply playbook - ``node_persistence=false`` deletes the configurations
+          that earlier runs have stored for the modules of the run, and removes the
+          timer and the boot unit if nothing is left to restore. They undid the run.
+        - playbooks - a node that hangs, or whose SSH session freezes, no longer keeps
+          a playbook waiting for ever. It fails after ``nodenet_node_timeout`` (240
+          seconds for one command, more in large clusters), and the other nodes are
+          reported. Raise the variable if one of your probes takes longer.
+        - remove playbook - if one module fails, healing no longer restores the rules
+          that other modules have removed.
+        - verify, plan, collect, nftables_readiness - after Ctrl-C or SIGTERM, the
+          reports have the results of the finished nodes. Only the other nodes are
+          errors.
+      minor_changes:
+        - calico_masq, floating_ip, kube_nat_chains, service_loop_block - ``state=absent``
+          with inline entries warns and names the other entries that it removes. So
+          does a loop whose items replace each other.
+        - calico_masq, floating_ip, service_loop_block - with the new option ``exclusive=false``,
+          a task adds, changes or removes only the entries that it names.
+        - cluster_snapshot - the new option ``api.total_timeout`` limits all requests
+          of a task together, by default to 900 seconds. The inventory plugin has
+          the new option ``timeout``.
+        - kube_nat_chains - the new option ``feature_gates`` has the feature gates
+          of kube-proxy that change its rules. By default they are detected, also
+          in audits of IPVS mode. Last-applied configurations have format 5.
+        - node_agent - ``state=forgotten`` deletes the last-applied configurations
+          of the modules in the new option ``modules``.
+        - persistence role - systemd ends a restore or a check after ``persistence_timeout``,
+          600 seconds by default.
+        - playbooks - the progress names the nodes that a task waits for.
+      release_summary: Each tool, request and node has a time limit, and a guard rolls
+        back also on a node where other programs change nftables all the time. The
+        Calico modules can manage single entries, and the rules follow kube-proxy's
+        feature gates.
     fragments:
       - 0.3.0.yml
+      - api-time-limits.yml
+      - busy-node.yml
+      - feature-gates.yml
+      - hangs.yml
+      - node-timeout.yml
+      - single-entries.yml
+      - stored-configuration.yml
     release_date: '2026-12-26'

@@ -4,6 +4,7 @@
 """Measure a node on which another program changes nftables: ``python tests/bench/busy_node.py [SERVICES …]`` (as root).
 
 The other program adds and removes an element of its own set, 50 times a second. Each figure is the median of three.
+With more than 1,000 services, it is one run.
 """
 
 from __future__ import annotations
@@ -25,7 +26,7 @@ from support.audits import audit_request, pack, unpack
 from support.busy import busy
 from support.node import Node, node
 
-_PER_SECOND, _ROUNDS = 50, 3
+_PER_SECOND = 50
 _ROW = "{:>8}  {:<9} {:<21} {:>8} {:>8} {:>6}"
 
 
@@ -52,17 +53,18 @@ def _measure(host: Node, folder: Path, services: int) -> None:
         clusters.reverse()
         assert run_module(host, folder, clusters[0])["changed"]
 
+    rounds = 3 if services <= 1000 else 1
     for name, action in (("audit", audit), ("one changed endpoint", change)):
-        quiet = _seconds(action)
+        quiet = _seconds(action, rounds)
         with busy(host, _PER_SECOND):
-            loaded = _seconds(action)
+            loaded = _seconds(action, rounds)
         print(_ROW.format(services, host.mode, name, f"{quiet:.2f}", f"{loaded:.2f}", f"{loaded / quiet:.1f}"),
               flush=True)
 
 
-def _seconds(action: Callable[[], None]) -> float:
+def _seconds(action: Callable[[], None], rounds: int) -> float:
     times = []
-    for _round in range(_ROUNDS):
+    for _round in range(rounds):
         started = time.monotonic()
         action()
         times.append(time.monotonic() - started)

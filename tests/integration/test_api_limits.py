@@ -3,6 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """No read of the API waits for ever, whatever the server does. One that makes progress succeeds."""
 
+# pylint does not see that an earlier item of a with statement has unpacked a name.
+# pylint: disable=used-before-assignment
+
 from __future__ import annotations
 
 import base64

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import os
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import messages as nf
@@ -25,7 +25,7 @@ from support.node import Node, enter_namespace
 _BANNED = table_request("inet", "banlist") + name_attribute(nf.SET_NAME, "banned") + attribute(
     nf.SET_ELEMENTS, attribute(1, attribute(nf.ELEMENT_KEY, attribute(1, bytes([198, 51, 100, 7])))))
 #: Adds an address to a set of its own table, and removes it again.
-BANS = [[(nf.NEW_ELEMENTS, nf.CREATE, _BANNED)], [(nf.DELETE_ELEMENTS, 0, _BANNED)]]
+BANS = ([(nf.NEW_ELEMENTS, nf.CREATE, _BANNED)], [(nf.DELETE_ELEMENTS, 0, _BANNED)])
 
 
 def own_chain(family: str, table: str) -> list[list[Message]]:
@@ -35,7 +35,7 @@ def own_chain(family: str, table: str) -> list[list[Message]]:
 
 
 @contextmanager
-def busy(node: Node, per_second: float = 200, transactions: list[list[Message]] = BANS) -> Iterator[None]:
+def busy(node: Node, per_second: float = 200, transactions: Sequence[list[Message]] = BANS) -> Iterator[None]:
     """Repeat the transactions during the block. Netlink keeps the rate, where the start of nft would need a core."""
     node.exec("nft", "add table inet banlist; add set inet banlist banned { type ipv4_addr; }")
     ends, ended = os.pipe()
@@ -62,7 +62,7 @@ def busy(node: Node, per_second: float = 200, transactions: list[list[Message]] 
     assert status == 0, "the other program has failed"
 
 
-def _repeat(transactions: list[list[Message]], pause: float, ends: int) -> None:
+def _repeat(transactions: Sequence[list[Message]], pause: float, ends: int) -> None:
     due = time.monotonic()
     with Netlink(NETLINK_NETFILTER) as link:
         while not _has_ended(ends):
