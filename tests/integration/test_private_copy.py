@@ -50,7 +50,8 @@ def inside(host, action):
 
 
 def listing(text):
-    return [line for line in text.splitlines() if not line.startswith("#")]
+    """Return the lines without comments, and without the counters of chains, which the node's own packets change."""
+    return [re.sub(r"\[\d+:\d+\]$", "", line) for line in text.splitlines() if not line.startswith("#")]
 
 
 def copied(host, argv, scopes):
@@ -164,7 +165,7 @@ def random_cluster(chance):
 def content(host):
     """Return the rules of a node. The order of chains and of elements has no meaning."""
     return calico.everything(host), sorted(re.split(r"\n\n|\n(?=\}|table)|(?<=\{)\n(?=\t\w)",
-                                                    host.exec("nft", "list", "ruleset")))
+                                                    host.exec("nft", "--stateless", "list", "ruleset")))
 
 
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
