@@ -12,7 +12,7 @@
 # The demo creates network namespaces named nodenet-demo-* and the directory /run/nodenet-demo, and removes them at the
 # end, even after a failure. It changes nothing else on the machine. With nodenet_dir, it writes verify.html there.
 - name: Manage the service rules of one node
-  hosts: nodenet-demo-node
+  hosts: "{{ groups | metal.nodenet.node_hosts('nodenet-demo-node') }}"
   strategy: linear
   gather_facts: false
   vars_files:

@@ -5,7 +5,7 @@
 #
 #   ansible-playbook -i localhost, metal.nodenet.molecule_init
 - name: Copy the Molecule scenario
-  hosts: localhost
+  hosts: "{{ groups | metal.nodenet.node_hosts('localhost') }}"
   gather_facts: false
   vars:
     ansible_connection: local

@@ -10,15 +10,19 @@ playbooks in the directory above.
 from __future__ import annotations
 
 import atexit
+import multiprocessing
 import os
 import signal
+import time
+from collections.abc import Iterator
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.armed_guards import ArmedGuards
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.armed_guards import take_descriptions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.outcomes import (
     FAILED,
     UNREACHABLE,
@@ -33,8 +37,12 @@ type: aggregate
 short_description: Print the table of plan_report at the end of the output
 description:
   - Prints the table of M(metal.nodenet.plan_report), or what happened on each node, after the recap.
-  - After Ctrl-C or SIGTERM, writes the report with the results of the nodes that are finished.
+  - After Ctrl-C, SIGTERM or SIGHUP, writes the report with the results of the nodes that are finished.
+  - Names the guards that are still armed. After these signals, it also writes that to the terminal.
 """
+
+#: Seconds to wait for the processes of the running tasks to end.
+_END_OF_TASKS = 3
 
 
 class CallbackModule(CallbackBase):
@@ -48,7 +56,6 @@ class CallbackModule(CallbackBase):
         super().__init__(*arguments, **options)
         self._report = ""
         self._outcomes: Outcomes | None = None
-        self._guards = ArmedGuards()
         self._notes: list[str] = []
         #: The snapshot of a play that has not yet written its report.
         self._snapshot: dict[str, Any] | None = None
@@ -56,7 +63,11 @@ class CallbackModule(CallbackBase):
         output.printed_at_end = True
         # After Ctrl-C, Ansible calls no callback.
         atexit.register(self._print_interrupted)
-        signal.signal(signal.SIGTERM, partial(self._terminate, os.getpid(), signal.getsignal(signal.SIGTERM)))
+        for number in (signal.SIGTERM, signal.SIGHUP):
+            previous = signal.getsignal(number)
+            # nohup has asked to ignore SIGHUP.
+            if previous != signal.SIG_IGN:
+                signal.signal(number, partial(self._terminate, os.getpid(), previous))
 
     def v2_playbook_on_play_start(self, play: Any) -> None:
         """Note whether the play writes a report."""
@@ -85,19 +96,25 @@ class CallbackModule(CallbackBase):
     def v2_playbook_on_stats(self, _stats: Any) -> None:
         """Print the tables below the recap."""
         self._snapshot = None
-        self._print()
+        self._print(_guard_lines())
 
     def _terminate(self, main_process: int, previous: Any, number: int, _frame: Any) -> None:
-        """Report before SIGTERM ends Ansible, as when a CI job is cancelled. The processes of tasks inherit this."""
-        signal.signal(number, previous)
+        """Report before a signal ends Ansible, as when a CI job is cancelled. The processes of tasks inherit this."""
+        # A closed terminal sends SIGHUP twice.
+        signal.signal(number, signal.SIG_IGN)
         try:
             if os.getpid() == main_process:
                 self._print_interrupted()
-                output.flush()
         finally:
+            signal.signal(number, previous)
             signal.raise_signal(number)
 
     def _print_interrupted(self) -> None:
+        # An impatient user presses Ctrl-C twice.
+        with _signals_ignored():
+            _end_tasks()
+            guards = _guard_lines()
+            output.show_beside_pipe(guards)
         if self._snapshot is not None:
             # Runs that end normally need not import all reports in the process that Ansible forks for each task.
             from ansible_collections.metal.nodenet.plugins.plugin_utils.report.write import write_interrupted_report
@@ -109,26 +126,26 @@ class CallbackModule(CallbackBase):
                 self._display.warning(printable(f"the report of the finished nodes cannot be written: {error}"))
         if self._outcomes:
             self._notes.append("The playbook was interrupted. A task that had started may still end on its node.")
-        self._print()
+        # The reader of a pipe may have ended by the same signal.
+        with suppress(OSError):
+            self._print(guards)
+            output.flush()
 
-    def _print(self) -> None:
+    def _print(self, guards: list[str]) -> None:
+        # The notes are not wrapped like the table, so that their commands can be pasted.
+        notes = [*map(printable, self._notes), *guards]
+        if notes:
+            output.show("\n".join([*notes, "", ""]))
         if self._outcomes:
-            # The notes are not wrapped like the table, so that their commands can be pasted.
-            notes = [*self._notes, *self._guards.describe()]
-            if notes:
-                output.show("\n".join([*map(printable, notes), "", ""]))
             output.show(self._outcomes.format(self._display.columns))
         if self._report:
             output.show(self._report)
-        self._report, self._outcomes, self._guards, self._notes = "", None, ArmedGuards(), []
+        self._report, self._outcomes, self._notes = "", None, []
 
     def _record(self, result: Any, failure: str = "") -> None:
         if self._outcomes is None:
             return
         host, content = result._host.get_name(), result._result
-        if result._task.action == "metal.nodenet.commit_guard" and failure != UNREACHABLE:
-            self._guards.task_ended(host, result._task.args.get("state"), {**content, "failed": bool(failure)},
-                                    bool(result._task.check_mode))
         if _is_step(result):
             self._notes += content.get("notes", ())
         if _is_step(result) and "outcome" in content:
@@ -137,6 +154,28 @@ class CallbackModule(CallbackBase):
             self._outcomes.task_ended(host, content, failure)
         elif failure:
             self._outcomes.run_stopped(content)
+
+
+def _guard_lines() -> list[str]:
+    return [printable(line) for line in take_descriptions()]
+
+
+def _end_tasks() -> None:
+    """End the running tasks, so that none arms or confirms a guard after the report. Ansible does not always do it."""
+    workers, deadline = multiprocessing.active_children(), time.monotonic() + _END_OF_TASKS
+    for worker in workers:
+        worker.terminate()
+    for worker in workers:
+        worker.join(max(deadline - time.monotonic(), 0))
+
+
+@contextmanager
+def _signals_ignored() -> Iterator[None]:
+    with ExitStack() as cleanup:
+        # SIGTTOU stops a job in the background that writes to its terminal.
+        for number in (signal.SIGINT, signal.SIGTERM, signal.SIGHUP, signal.SIGTTOU):
+            cleanup.callback(signal.signal, number, signal.signal(number, signal.SIG_IGN))
+        yield
 
 
 def _is_step(result: Any) -> bool:

@@ -1,7 +1,7 @@
 ---
 # A step of the scenario that molecule_init.yml copies. See docs/molecule.md.
 - name: Destroy
-  hosts: localhost
+  hosts: "{{ groups | metal.nodenet.node_hosts('localhost') }}"
   gather_facts: false
   tasks:
     - name: Remove the containers

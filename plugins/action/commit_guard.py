@@ -8,10 +8,12 @@ from __future__ import annotations
 import getpass
 import os
 import platform
+from functools import partial
 from typing import Any
 
 from ansible.plugins.action import ActionBase
 from ansible.plugins.connection import ConnectionBase
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.armed_guards import noting_guard
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module, send_agent
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
@@ -43,7 +45,12 @@ class ActionModule(ActionBase):
                 arguments.setdefault("controller", _user_and_host())
             if state in ("armed", "present"):
                 arguments.update(send_agent(self, arguments))
-            result = execute_module(self, arguments, task_vars)
+            run_module = partial(execute_module, self, arguments, task_vars)
+            if module == "commit_guard":
+                host = str(self._task.delegate_to or (task_vars or {})["inventory_hostname"])
+                result = noting_guard(host, arguments, bool(self._task.check_mode), run_module)
+            else:
+                result = run_module()
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
         return rewrite_messages(result, options.name_variables)

@@ -13,13 +13,17 @@ from ansible.errors import AnsibleFilterError
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils import kubespray
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import pattern_problem
+from ansible_collections.metal.nodenet.plugins.plugin_utils.selection.whole_playbook import selection_problem
 
 
 def node_hosts(groups: Mapping[str, Sequence[str]], pattern: Any = None, required: bool = False,
                is_slice: bool = False) -> Any:
     """Return the pattern of the user, or else one for all nodes."""
     # These options run no play, so earlier plays have not added their hosts.
-    if required and not any(context.CLIARGS.get(name) for name in ("syntax", "listtasks", "listtags", "listhosts")):
+    runs_plays = not any(context.CLIARGS.get(name) for name in ("syntax", "listtasks", "listtags", "listhosts"))
+    if runs_plays and (problem := selection_problem()):
+        raise AnsibleFilterError(problem)
+    if runs_plays and required:
         problem = "" if pattern is None else pattern_problem(groups, pattern, context.CLIARGS.get("subset"))
         if not groups["all"] and (problem or pattern is None):
             raise AnsibleFilterError("The inventory has no hosts. If Ansible could not read it, a warning above shows "

@@ -7,6 +7,8 @@ DOCUMENTATION:
     - the metal.nodenet authors
   description:
     - These are all hosts. In an inventory of kubespray, the bastion and hosts that only run etcd are left out.
+    - All playbooks of the collection use this filter for their hosts. It fails if C(--tags), C(--skip-tags) or
+      C(--start-at-task) would run only a part of such a playbook, or nothing at all.
   positional: pattern
   options:
     _input:

@@ -1,44 +1,70 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Tells the user which guards a playbook leaves armed, when they expire, and how to end them earlier."""
+"""Tells the user which guards a playbook leaves armed, when they expire, and how to end them earlier.
+
+The action plugin ``commit_guard`` notes each guard in a file. An interrupted task has no result that could name it.
+"""
 
 from __future__ import annotations
 
+import json
 from collections import defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import confirm_command, rollback_command
+from ansible_collections.metal.nodenet.plugins.plugin_utils.host_notes import HostNotes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import remote_state_dir
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 
+_NOTES = "armed-guards"
 
-class ArmedGuards:
-    """Follows the results of the module ``commit_guard`` on all hosts."""
 
-    def __init__(self) -> None:
-        self._guards: dict[str, Mapping[str, Any]] = {}
+def noting_guard(host: str, arguments: Mapping[str, Any], check_mode: bool,
+                 run_module: Callable[[], dict[str, Any]]) -> dict[str, Any]:
+    """Return the result of the module ``commit_guard``, and note whether the host has an armed guard afterwards."""
+    notes, state = HostNotes(_NOTES), arguments.get("state")
+    noted = json.loads(notes.get(host) or "{}")
+    is_arming = state == "armed" and not check_mode and not noted
+    if is_arming:
+        # The node may arm the guard although its answer never arrives.
+        notes.add(host, json.dumps({"run_id": str(arguments.get("run_id")), "controller": arguments["controller"],
+                                    "state_dir": remote_state_dir(arguments).path, "deadline": ""}))
+    result = run_module()
+    guard = result.get("status", result).get("guard")
+    if guard and state in ("armed", "gathered"):
+        notes.add(host, json.dumps(guard))
+    elif result.get("failed"):
+        if is_arming:
+            notes.discard(host)
+    elif not check_mode and arguments.get("run_id") in (None, "", noted.get("run_id")):
+        notes.discard(host)
+    return result
 
-    def task_ended(self, host: str, state: str, result: Mapping[str, Any], check_mode: bool) -> None:
-        """Record a result of the module. ``state``: its option."""
-        guard = result.get("status", result).get("guard")
-        if state in ("armed", "gathered"):
-            if guard:
-                self._guards[host] = guard
-        elif not result.get("failed") and not check_mode:
-            self._guards.pop(host, None)
 
-    def describe(self) -> Iterator[str]:
-        """Yield the lines for the guards that are still armed."""
-        groups = defaultdict(list)
-        for host, guard in self._guards.items():
-            groups[guard["run_id"], guard["controller"], guard["state_dir"]].append(host)
-        for (run_id, controller, state_dir), hosts in groups.items():
-            first, last = (pick(self._guards[host]["deadline"] for host in hosts) for pick in (min, max))
-            yield (f"{compact_hosts(hosts)}: the guard of run {run_id}{f' from {controller}' if controller else ''} is "
-                   f"armed. Unless the run is confirmed, it restores the old rules "
+def take_descriptions() -> list[str]:
+    """Return the lines for the guards that are still armed, and forget these guards."""
+    notes = HostNotes(_NOTES)
+    lines = list(_describe({host: json.loads(text) for host, text in sorted(notes.all().items())}))
+    notes.clear()
+    return lines
+
+
+def _describe(guards: Mapping[str, Mapping[str, Any]]) -> Iterator[str]:
+    groups = defaultdict(list)
+    for host, guard in guards.items():
+        groups[guard["run_id"], guard["controller"], guard["state_dir"], bool(guard["deadline"])].append(host)
+    for (run_id, controller, state_dir, is_certain), hosts in groups.items():
+        subject = f"{compact_hosts(hosts)}: the guard of run {run_id}{f' from {controller}' if controller else ''}"
+        if is_certain:
+            first, last = (pick(guards[host]["deadline"] for host in hosts) for pick in (min, max))
+            yield (f"{subject} is armed. Unless the run is confirmed, it restores the old rules "
                    f"{f'at {first}' if first == last else f'between {first} and {last}'}, by the node's clock.")
-            yield "To roll back now:"
-            yield f"  {rollback_command(run_id, hosts)}"
+        else:
+            yield f"{subject} may be armed: the node has not answered. Until it expires, no other run can write."
+        yield "To roll back now:"
+        yield f"  {rollback_command(run_id, hosts)}"
+        if is_certain:
             yield "To keep the rules as they are, although they may be incomplete and untested:"
             yield f"  {confirm_command(run_id, hosts, state_dir)}"

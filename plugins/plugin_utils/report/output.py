@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from contextlib import suppress
 
@@ -19,11 +20,33 @@ printed_at_end = False
 #: The stdout callbacks that print text for people. The output of any other may be parsed, such as JSON.
 _TEXT_CALLBACKS = {"default", "minimal", "oneline", "awx_display", "debug", "yaml", "dense", "unixy", "selective",
                    "skippy", "counter_enabled", "default_without_diff", "diy", "tasks_only", "timestamp"}
+_STDOUT, _STDERR = 1, 2
 
 
 def show(text: str) -> None:
     """Print text for people: to standard output, or to standard error if the stdout callback has another format."""
-    Display().display(text, stderr=C.DEFAULT_STDOUT_CALLBACK.rpartition(".")[2] not in _TEXT_CALLBACKS)
+    Display().display(text, stderr=_shows_on_stderr())
+
+
+def show_beside_pipe(lines: list[str]) -> None:
+    """Write lines to the terminal, or else to standard error, unless ``show`` prints there.
+
+    Ctrl-C also ends ``tee``. A write to its pipe may still succeed, so no error tells that the text is lost.
+    """
+    shown = _STDERR if _shows_on_stderr() else _STDOUT
+    if not lines or os.isatty(shown):
+        return
+    data = "\n".join(["", *lines, ""]).encode(errors="replace")
+    with suppress(OSError), open(os.open("/dev/tty", os.O_WRONLY | os.O_NOCTTY), "wb") as terminal:
+        terminal.write(data)
+        return
+    with suppress(OSError):
+        if not os.path.sameopenfile(shown, _STDERR):
+            os.write(_STDERR, data)
+
+
+def _shows_on_stderr() -> bool:
+    return C.DEFAULT_STDOUT_CALLBACK.rpartition(".")[2] not in _TEXT_CALLBACKS
 
 
 def flush() -> None:
