@@ -16,6 +16,7 @@ from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, CACHE_SUFFIX
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.host_nodes import node_candidates
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
@@ -54,6 +55,10 @@ class ActionModule(ActionBase):
             super().run(None, variables)
             if arguments.get("cluster") and not boolean(arguments.get("remote_src"), strict=False):
                 source = self._send_cluster_file(arguments)
+            if source:
+                is_own_host = not self._task.delegate_to and not arguments.get("saves")
+                arguments["node_candidates"] = node_candidates(source.path, arguments.get("node_name"),
+                                                               Variables.of_task(self, variables), is_own_host)
             result = execute_module(self, arguments, variables)
             if source and result.get("traffic"):
                 name_endpoints(result["traffic"], source.pod_names)

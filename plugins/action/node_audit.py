@@ -48,6 +48,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.recent import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.collect import keep_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items, no_garbage_collection
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.host_nodes import node_candidates
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
@@ -149,9 +150,12 @@ class ActionModule(ActionBase):
 
     def _node_names(self, request: AuditRequest, host: str) -> list[str]:
         """Return what the cluster may call this host. Without the option, only the node knows its name."""
-        given = next(iter(request.modules.values()))["node_name"]
-        return [given] if given else [host.lower(), str(self._variables.get("ansible_host") or host),
-                                      host.lower().partition(".")[0]]
+        params = next(iter(request.modules.values()))
+        candidates = params["node_candidates"] or []
+        if params["node_name"]:
+            return [*candidates, params["node_name"]]
+        return [host.lower(), str(self._variables.get("ansible_host") or host), host.lower().partition(".")[0],
+                *candidates]
 
     def _audit_node(self, request: AuditRequest, arguments: dict[str, Any], host: str) -> dict[str, Any]:
         log, tolerance = arguments["snapshot"].get("changes"), arguments["tolerance"]
@@ -198,6 +202,8 @@ class ActionModule(ActionBase):
         if paths and not params["remote_src"]:
             source = reduce_files(find_on_controller(self, "cluster", paths), C.DEFAULT_LOCAL_TMP, display.vv)
             request.clusters[source.sha256] = read_file(source.path)
+            params["node_candidates"] = node_candidates(source.path, params["node_name"], self._variables,
+                                                        not self._task.delegate_to)
         request.modules[name] = {**params, "cluster": ",".join(paths or ()) or None,
                                  "cluster_sha256": source.sha256 if source else None}
         return source

@@ -85,6 +85,8 @@ options:
       - Name of this node in the cluster. Endpoints on this node are local endpoints, which some traffic policies prefer
         or require.
       - By default, the host name in lower case, as in kube-proxy.
+      - If no Node has that name, the inventory's name and C(ansible_host) of the host select the Node, see
+        O(node_candidates). They also do so if this option only repeats the inventory's name.
     type: str
   node_labels:
     description:
@@ -365,6 +367,10 @@ stale_flows:
   elements: dict
   sample: [{family: ipv4, protocol: udp, destinations: [10.96.0.10], port: 53, service: 'kube-system/dns:dns',
             reason: 'endpoints removed: 10.244.1.5 port 5353', kept_endpoints: ['10.244.2.7:5353']}]
+is_node:
+  description: Always V(false). The host gets rules all the same, as a node without pods.
+  returned: if O(cluster) has Nodes, and none of them is this host
+  type: bool
 remembered:
   description: Whether the configuration that is saved on the node has changed.
   returned: with O(remember=true)

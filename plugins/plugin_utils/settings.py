@@ -40,7 +40,7 @@ NODE_VARIABLES = {
 #: Options that all modules of Calico have. They share one variable.
 _CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
 #: Options without a variable. The variables of a node list all its entries, or an audit could not find surplus ones.
-_INTERNAL = ("cluster_sha256", "review", "kube_proxy_mode", "exclusive")
+_INTERNAL = ("cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive")
 #: Options that only concern runs that write.
 _OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
 #: Options for which an empty value is no value.

@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Compared, Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.window import Window
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import own_node_name
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import SUMMARY, Summary
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, WARNING, Code, Finding, text_of
@@ -143,7 +144,8 @@ def _compare(comparison: Comparison, node: NodeState, window: Window) -> Compare
     """Return the result for a state that the node matches. If there is none, return that for the nearest one."""
     is_proxy = comparison.module.has_services
     attempts = []
-    for others in window.other_objects((comparison.params.node_name or node.hostname()) if is_proxy else None):
+    name = own_node_name(comparison.params.node_name or node.hostname(), comparison.params, comparison.objects)
+    for others in window.other_objects(name if is_proxy else None):
         objects = [*others, *window.unchanged] if is_proxy else others
         attempts.append(comparison._replace(objects=objects).compare(node, window.changing))
         if not attempts[-1].result.changed and not attempts[-1].result.error:

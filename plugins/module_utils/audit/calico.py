@@ -12,6 +12,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import audit_context, shared_families
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import own_node_name
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.old_tables import OLD_BACKEND
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.backend import felix_backend
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
@@ -57,8 +58,8 @@ def _contested_backend(options: ModuleOptions, node: NodeState, objects: Sequenc
     for _family, dumps in shared_families(node, options):
         if all(dump.has_chain(_CHAINS) for dump in dumps.values()):
             in_use = [name for name, dump in dumps.items() if dump.has_chain(("cali-PREROUTING", "cali-FORWARD"))]
-            return felix_backend(node, dumps, objects, options.node_name or node.hostname()) or (
-                in_use[0] if len(in_use) == 1 else "")
+            node_name = own_node_name(options.node_name or node.hostname(), options, objects)
+            return felix_backend(node, dumps, objects, node_name) or (in_use[0] if len(in_use) == 1 else "")
     return None
 
 

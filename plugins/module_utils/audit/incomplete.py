@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.calico import 
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_MISSING
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, missing_kinds
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import own_node_name
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose, node_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.nftables_mode import configured_mode
@@ -104,7 +105,8 @@ def _lacking_calico_rules(comparison: Comparison, node: NodeState) -> str:
 def _may_use_nftables(options: CalicoOptions, objects: Sequence[Any], node: NodeState) -> bool:
     if "dataplane" not in options.unset:
         return options.nftables
-    mode = configured_mode(configuration_of(node, objects, options.node_name or node.hostname()))
+    name = own_node_name(options.node_name or node.hostname(), options, objects)
+    mode = configured_mode(configuration_of(node, objects, name))
     return mode == "enabled" or (mode == "auto" and not has_chains(node, IPV4, PROXY_CHAINS))
 
 
@@ -147,7 +149,7 @@ def _missing_services(cluster: Cluster, ports: Mapping[str, Sequence[ProgrammedP
 
 def _diagnose(given: ProxyParams, items: Sequence[Any], node: NodeState,
               ports: Mapping[str, Sequence[ProgrammedPort]], cluster: Cluster) -> Iterator[Finding]:
-    name = given.node_name or node.hostname()
+    name = own_node_name(given.node_name or node.hostname(), given, items)
     if name not in cluster.nodes:
         yield NOT_DIAGNOSED.finding("delivery is not checked, because the addresses of the node and of its pods "
                                     "are unknown without its Node object")

@@ -34,8 +34,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import Sta
 def readiness_arguments() -> dict[str, dict[str, Any]]:
     """Return the argument spec of the module ``nftables_readiness``."""
     spec = ProxyParams.argument_spec()
-    return {**{name: spec[name] for name in ("remote_src", "cluster_sha256", "node_name", "state_dir")},
-            "cluster": {**spec["cluster"], "required": True}}
+    shared = ("remote_src", "cluster_sha256", "node_name", "node_candidates", "state_dir")
+    return {**{name: spec[name] for name in shared}, "cluster": {**spec["cluster"], "required": True}}
 
 
 def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any]:

@@ -56,6 +56,8 @@ class Detection(Generic[Params_co]):
     newer: NewerVersion | None = None
     #: Records what later runs need to know. It is called when the node has the desired state.
     record: Callable[[], None] | None = None
+    #: False if the cluster has Nodes, and none of them is this host.
+    is_node: bool = True
 
 
 @dataclass(frozen=True)

@@ -48,6 +48,8 @@ class RunResult(NamedTuple):
     not_judged: Sequence[str] | None = None
     #: Only in audits: when ``collect`` read the node, in seconds since 1970.
     collected: float | None = None
+    #: False if the cluster has Nodes, and none of them is this host.
+    is_node: bool = True
 
     @property
     def changed(self) -> bool:
@@ -74,6 +76,8 @@ class RunResult(NamedTuple):
                           stale_flows=describe_flows(self.stale_flows))
         if self.diff:
             fields[DIFF_INDEX] = [entry.index_json() for entry in self.diff]
+        if not self.is_node:
+            fields["is_node"] = False
         if self.error:
             fields.update(failed=True, msg=self.error)
         if findings is not None:

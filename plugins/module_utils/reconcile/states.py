@@ -66,6 +66,7 @@ class ModuleOptions(RunOptions):
     remote_src: bool = option("bool", False)
     cluster_sha256: str | None = option("str")
     node_name: str | None = option("str")
+    node_candidates: Sequence[str] | None = option("list", elements="str")
     #: Only some modules have these three as options.
     exclusive: bool = True
     allow_empty: bool = False

@@ -64,9 +64,9 @@ def target_of(value: Value, node: str = "") -> Target:
     if not isinstance(image, str) or image.split() != [image]:
         raise AnsibleActionFail(f"nodenet_pod_image: {short_repr(image)} is not the name of an image")
     given = node or value("kube_nat_node_name") or value("node_name") or kubespray_node_name(value)
-    if given:
-        return Target((_plain(given),), "", _plain(image))
     host = _plain(value("inventory_hostname")).lower()
+    if given and _plain(given).lower() != host:
+        return Target((_plain(given),), "", _plain(image))
     return Target((host, host.partition(".")[0]), _plain(value("ansible_host") or host), _plain(image))
 
 

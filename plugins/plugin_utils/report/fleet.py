@@ -75,6 +75,8 @@ class ModuleResult:
     summary: Summary = field(default_factory=dict)
     #: False if the result has the field ``not_compared``.
     is_compared: bool = True
+    #: The field ``is_node`` of the result.
+    is_node: bool = True
 
     def changed_names(self) -> dict[str, list[str]]:
         """Return the changed chains and sets by diff header, such as ``ipv4 nat``, or why they are left out."""
@@ -93,6 +95,11 @@ class Group:
         """Whether anything changes on these hosts."""
         return any(module.changed for module in self.modules)
 
+    @property
+    def are_nodes(self) -> bool:
+        """False if the cluster has Nodes, and these hosts are none of them."""
+        return all(module.is_node for module in self.modules)
+
     def traffic(self, view: View) -> Traffic | None:
         """Return what changes for connections, or None if a module that changes rules did not compute it."""
         changed = [module for module in self.modules if module.changed and (module.diff or module.traffic)]
@@ -105,7 +112,7 @@ class Group:
 class Fleet:
     """The results of all hosts."""
 
-    #: Groups that change the mode, then options, then anything else. Among them, the largest group first.
+    #: Hosts that are no Nodes, then groups that change the mode, options, anything else. The largest group first.
     groups: list[Group] = field(default_factory=list)
     #: Error message by host.
     failed: dict[str, str] = field(default_factory=dict)
@@ -125,6 +132,11 @@ class Fleet:
     def changed_hosts(self) -> list[str]:
         """The hosts on which anything changes."""
         return [host for group in self.groups if group.changed for host in group.hosts]
+
+    @property
+    def hosts_without_node(self) -> list[str]:
+        """The hosts that are no Nodes of the cluster."""
+        return [host for group in self.groups if not group.are_nodes for host in group.hosts]
 
 
 def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str]) -> Fleet:
@@ -258,13 +270,14 @@ def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> Modul
         version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
         traffic=result.get("traffic"), review=result.get("review") or {},
         option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
-        is_compared=not result.get("not_compared"))
+        is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False)
 
 
 def _sort_groups(groups: Iterable[Group]) -> list[Group]:
     def rank(group: Group) -> tuple[object, ...]:
         options = {change["name"] for module in group.modules for change in module.option_changes}
-        return not group.changed, "mode" not in options, not options, -len(group.hosts), group.hosts[0]
+        keeps_mode = options.isdisjoint(("mode", "dataplane"))
+        return group.are_nodes, not group.changed, keeps_mode, not options, -len(group.hosts), group.hosts[0]
 
     return sorted(groups, key=rank)
 
@@ -276,5 +289,5 @@ def _group_key(modules: Sequence[ModuleResult]) -> str:
               module.diff, sorted((module.traffic or {}).get("effects") or ()),
               (module.traffic or {}).get("complete", True)]
              for module in modules]
-    parts.append([module.option_changes for module in modules])
+    parts.append([(module.option_changes, module.is_node) for module in modules])
     return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()

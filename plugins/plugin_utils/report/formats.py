@@ -29,16 +29,25 @@ _SIGNS = {"+": "added", "~": "changed", "-": "removed"}
 _MAX_WIDTH = 40
 #: Number of chains and sets that a line of details names.
 _MAX_NAMES = 6
+_NO_NODE = ("not a Node of the cluster. Apply gives such a host rules like a node, or refuses it with nodenet_strict. "
+            "Leave it out with nodenet_hosts, or set node_name if it is a node")
 
 
 def format_table(fleet: Fleet, details: bool = False) -> list[str]:
     """Return the lines of the table. Effects on traffic have a line only if they are harmful."""
     rows = [_HEADER, *_rows(fleet, traffic=True, details=details)]
     widths = [min(_MAX_WIDTH, max(len(row[column]) for row in rows)) for column in (0, 1)]
-    lines = [f"{nodes:<{widths[0]}}  {module:<{widths[1]}}  {text}".rstrip() for nodes, module, text in rows]
+    lines = [f"WARNING ({compact_hosts(hosts)}): {text}" for text, hosts in first_warnings(fleet).items()]
+    lines += [f"{nodes:<{widths[0]}}  {module:<{widths[1]}}  {text}".rstrip() for nodes, module, text in rows]
     lines += [f"endpoints: {format_movement(fleet)}"] if fleet.moved else []
     lines += [f"warning ({compact_hosts(hosts)}): {text}" for text, hosts in fleet.warnings.items()]
     return list(map(printable, lines))
+
+
+def first_warnings(fleet: Fleet) -> dict[str, list[str]]:
+    """Return hosts by warning, for the warnings that stand before everything else."""
+    hosts = fleet.hosts_without_node
+    return {_NO_NODE: hosts} if hosts else {}
 
 
 def format_movement(fleet: Fleet) -> str:
@@ -62,9 +71,11 @@ def format_markdown(fleet: Fleet, about: Mapping[str, Any]) -> str:
 
     These are the items of ``about``, the table, what changes for traffic, and one diff for each group of hosts.
     """
-    lines = ["# Plan", "", format_summary(fleet) + ".", "",
-             *bullets(f"{name}: {value}" for name, value in about.items()), "", *table(_HEADER, _rows(fleet)),
-             *_traffic(fleet), *warnings_section(fleet.warnings)]
+    lines = ["# Plan", "", format_summary(fleet) + ".", ""]
+    for text, hosts in first_warnings(fleet).items():
+        lines += [f"> **Warning:** {as_text(compact_hosts(hosts))}: {as_text(text)}.", ""]
+    lines += [*bullets(f"{name}: {value}" for name, value in about.items()), "", *table(_HEADER, _rows(fleet)),
+              *_traffic(fleet), *warnings_section(fleet.warnings)]
     for group in fleet.groups:
         if group.changed:
             lines += ["", f"## {as_text(compact_hosts(group.hosts))}", *_group_diff(group)]
@@ -81,7 +92,8 @@ def warnings_section(warnings: Mapping[str, Sequence[str]]) -> list[str]:
 def plan_data(fleet: Fleet) -> dict[str, Any]:
     """Return the content of ``plan.json``."""
     return {"hosts": fleet.hashes, "failed": fleet.failed, "groups": group_data(fleet),
-            "warnings": [{"text": text, "hosts": hosts} for text, hosts in fleet.warnings.items()]}
+            "warnings": [{"text": text, "hosts": hosts}
+                         for text, hosts in {**first_warnings(fleet), **fleet.warnings}.items()]}
 
 
 def group_data(fleet: Fleet) -> list[dict[str, Any]]:

@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import
     node_name_of,
     objects_by_kind,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import find_own_node
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.dataplane import (
@@ -87,11 +88,12 @@ def detect(absent_rules: Callable[[str], ManagerRules], options: _Options, conte
     objects = cluster_objects(options, objects, warnings)
     node_name = node_name_of(options.node_name or Configuration(local, warnings).read("felixhostname").value
                              or node.hostname())
+    node_name, is_node, objects = find_own_node(node_name, options, objects, warnings)
     configuration = Configuration([*local, *of_cluster(objects or (), node_name, warnings)], warnings)
     found = _version_and_dataplane(options, context, configuration, earlier, absent, warnings)
     options = options.with_detected({name: setting.value for name, setting in found.items()})
     if reason := _reason_not_to_compare(options, node, "dataplane" in found, bool(absent[0].owned_sets)):
-        return Detection(options, not_compared=reason)
+        return Detection(options, not_compared=reason, is_node=is_node)
     found.update(_settings(options, configuration, node, warnings))
     if options.nftables and not felix and "families" in found and found["families"].source == "default":
         found["families"] = _families_of_table(node, objects or ()) or found["families"]
@@ -108,7 +110,7 @@ def detect(absent_rules: Callable[[str], ManagerRules], options: _Options, conte
     values = {name: setting.value for name, setting in found.items()}
     detection = Detection(options.with_detected({"node_name": node_name, **values}),
                           {name: setting._asdict() for name, setting in found.items()}, warnings, objects=objects,
-                          table=_table(options), explicit=explicit)
+                          table=_table(options), explicit=explicit, is_node=is_node)
     return with_newer_version(detection, configuration.read("calicoversion").value or "", bool(felix),
                               bool(earlier.params))
 

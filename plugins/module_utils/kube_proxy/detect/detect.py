@@ -14,6 +14,7 @@ from dataclasses import replace
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects, node_name_of
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import find_own_node
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Message
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import FEATURE_GATES, ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
@@ -62,7 +63,11 @@ def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
            objects: Sequence[Any] | None = None) -> Detection[ProxyParams]:
     """Detect the options that have no value in the parameters. Raises ``ValueError`` and ``NetfilterError``."""
     params = replace(params, layout=layout_of(params.layout))
-    found = _detect(params, context, earlier, objects)
+    warnings: list[str] = []
+    own = find_own_node(node_name_of(params.node_name), params, objects, warnings)
+    if own.name != node_name_of(params.node_name):
+        params = replace(params, node_name=own.name)
+    found = _detect(params, context, earlier, own.objects)
     if params.has_desired_state and not found.not_compared:
         knows_version = params.layout != AUTO or (found.detected or {})[LAYOUT]["source"] == NODE_OBJECT
         found = with_gates(found, context, earlier)
@@ -73,7 +78,8 @@ def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     if FEATURE_GATES not in params.unset:
         explicit.append(FEATURE_GATES)
     return replace(
-        found, table=mode_named(found.params.mode).table, explicit=explicit,
+        found, table=mode_named(found.params.mode).table, explicit=explicit, is_node=own.is_node,
+        warnings=[*warnings, *found.warnings],
         adopted=[name for name, one in (found.detected or {}).items() if one["source"] == RUNNING])
 
 

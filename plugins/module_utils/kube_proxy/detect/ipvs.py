@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects, node_name_of
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import find_own_node
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
     add_cluster,
@@ -57,7 +58,8 @@ def detect_ipvs(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
             running.mode == IPVS if running and running.mode else _looks_like_ipvs(context, earlier, objects or ())):
         return None
     warnings: list[str] = []
-    objects, node_name = cluster_objects(params, objects, warnings), node_name_of(params.node_name)
+    objects = cluster_objects(params, objects, warnings)
+    node_name = find_own_node(node_name_of(params.node_name), params, objects, warnings).name
     params = replace(params, mode=IPVS, layout=layout_of(params.layout), node_name=node_name)
     servers = node.virtual_servers()
     if servers is None and params.saves:

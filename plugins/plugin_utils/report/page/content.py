@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, format_summary
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_options
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import first_warnings, format_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_summary as format_plan_summary
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.matrix import Matrix, matrix_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import AUDIT, PLAN, View
@@ -41,6 +41,8 @@ class Page(NamedTuple):
     options: Mapping[str, Sequence[str]] = {}
     #: Only an audit of several hosts has it.
     matrix: Matrix | None = None
+    #: Hosts by warning, for the top of the page. Only a plan has them.
+    first_warnings: Mapping[str, Sequence[str]] = {}
 
 
 def plan_page(fleet: Fleet, about: Mapping[str, Any]) -> Page:
@@ -54,7 +56,8 @@ def plan_page(fleet: Fleet, about: Mapping[str, Any]) -> Page:
             for text in format_options(module.option_changes):
                 options.setdefault(f"{module.name}: {text}", []).extend(group.hosts)
     return Page("Plan", format_plan_summary(fleet), about, PLAN, fleet.groups, failed, fleet.warnings, {},
-                "What changes for traffic", "Changed rules", "The file plan.md has all of them.", options=options)
+                "What changes for traffic", "Changed rules", "The file plan.md has all of them.", options=options,
+                first_warnings=first_warnings(fleet))
 
 
 def audit_page(audit: Audit, groups: Sequence[Group], about: Mapping[str, Any]) -> Page:
