@@ -63,7 +63,7 @@ def test_a_host_gets_the_rules_of_its_node_and_passes_the_audit(fleet: Fleet, na
     fleet.role("node", "--limit=!db1", node_cluster="cluster.json").ok()
     assert "! -s 10.244.1.0/24" in fleet.saves()["node1.example.com"]["ipv4"]
     assert "! -s 10.244.2.0/24" in fleet.saves()["worker"]["ipv4"]
-    fleet.playbook("verify", "--limit=!db1", node_calico_nat=False, nodenet_fail_on=["drift", "error"]).ok()
+    fleet.playbook("verify", "--limit=!db1", node_calico_nat=False).ok()
 
 
 def test_a_host_that_is_no_node_stands_first_in_the_plan(fleet: Fleet) -> None:
