@@ -176,10 +176,6 @@ stale_flows:
   elements: dict
   sample: [{family: ipv4, protocol: udp, destinations: [10.96.0.10], port: 53, service: 'kube-system/dns:dns',
             reason: 'endpoints removed: 10.244.1.5 port 5353', kept_endpoints: ['10.244.2.7:5353']}]
-is_node:
-  description: Always V(false). The host gets rules all the same, as a node without pods.
-  returned: if O(cluster) has Nodes, and none of them is this host
-  type: bool
 remembered:
   description: Whether the configuration that is saved on the node has changed.
   returned: with O(remember=true)

@@ -274,6 +274,9 @@ argument_specs:
         description:
           - Name of this node in the cluster. By default, the name that the running
             Felix uses, or the host name in lower case.
+          - If no Node has that name, the inventory's name and C(ansible_host) of
+            the host select the Node, see O(calico_nat_node_candidates). They also
+            do so if this option only repeats the inventory's name.
         type: str
       calico_nat_calico_version:
         description:

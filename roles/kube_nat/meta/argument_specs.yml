@@ -165,6 +165,9 @@ argument_specs:
           - Name of this node in the cluster. Endpoints on this node are local endpoints,
             which some traffic policies prefer or require.
           - By default, the host name in lower case, as in kube-proxy.
+          - If no Node has that name, the inventory's name and C(ansible_host) of
+            the host select the Node, see O(kube_nat_node_candidates). They also
+            do so if this option only repeats the inventory's name.
         type: str
       kube_nat_nodeport_addresses:
         description:
