@@ -50,7 +50,7 @@ help:
 	@echo "make molecule   Run all scenarios on podman containers. Needs root"
 	@echo "                Run some: SCENARIO=\"kube_nat fleet\" RELEASE=trixie BACKEND=legacy"
 	@echo "                Run those of the Calico modules on Calico's nftables dataplane: DATAPLANE=nftables"
-	@echo "make acceptance Follow docs/molecule.md in a new repository, with the built collection. Needs root"
+	@echo "make acceptance Follow docs/molecule.md and docs/ci.md in a new repository. Needs root and micromamba"
 	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. 2 hours, needs root"
 	@echo "make versions   Test the oldest and newest ansible-core, and the oldest Python. Needs root"
 	@echo "make lab        Test over SSH on a real API server and three nodes with kube-proxy. Needs root and micromamba"

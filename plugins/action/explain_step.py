@@ -46,6 +46,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import print_report
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NODE_UNREACHABLE, error_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import KUBE_PROXY, Variables, audit_options
+from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import use_vault_passwords
 
 _SOURCES = ("file", "objects", "api")
 #: The variables that explain.yml passes to options.
@@ -61,6 +62,7 @@ class ActionModule(ActionBase):
         """Do the step and return the module's result."""
         super().run(tmp, task_vars)
         self._variables = task_vars or {}
+        use_vault_passwords(self._loader)
         self._drop_unrelated_variable()
         _result, arguments = self.validate_argument_spec(
             argument_spec=documented_arguments(explain_step.DOCUMENTATION), required_by={"read": "question"},

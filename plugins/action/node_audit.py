@@ -72,6 +72,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import (
     audited_modules,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import use_vault_passwords
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import workloads_of_node
 
 display = Display()
@@ -89,6 +90,7 @@ class ActionModule(ActionBase):
         """Run the task on one host and return the module's result."""
         self._variables = Variables.of_task(self, task_vars)
         warn_about_unknown(self._variables.raw)
+        use_vault_passwords(self._loader)
         folder, host = self._variables.get("nodenet_results_dir"), str(self._variables.raw["inventory_hostname"])
         recorder = Recorder(str(folder), host, "node_audit") if folder else None
         try:

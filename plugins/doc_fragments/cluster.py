@@ -15,7 +15,8 @@ options:
     description:
       - Paths of files with the cluster's Kubernetes objects. A single file is usually enough. This is the output of
         C(kubectl get nodes,services,endpointslices -A -o json) or a snapshot of M(metal.nodenet.cluster_snapshot). It
-        can be JSON or YAML, and can be compressed with gzip.
+        can be JSON or YAML, and can be compressed with gzip. A file on the controller can be encrypted with Ansible
+        Vault.
       - A file can contain several documents, such as JSON lines. It can also be the output of C(kubectl get --watch),
         of which only the last state of each object counts. Deleted objects are recognised only with the option
         C(--output-watch-events) of kubectl.

@@ -136,6 +136,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.nodes import
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import as_text, typed_result
+from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import use_vault_passwords
 
 #: The group of all nodes.
 _GROUP = "nodes"
@@ -161,6 +162,7 @@ class InventoryModule(BaseInventoryPlugin, Constructable, Cacheable):
     def parse(self, inventory: Any, loader: Any, path: str, cache: bool = True) -> None:
         """Read the source file and the nodes, and add hosts, groups and variables."""
         super().parse(inventory, loader, path, cache)
+        use_vault_passwords(loader)
         config = self._read_config_data(path)
         try:
             source = self._source(config, path)

@@ -22,8 +22,9 @@ import pytest
 #: The version of the API server and its tools, and the default version of kube-proxy.
 KUBERNETES = os.environ.get("NODENET_KUBERNETES") or "1.34.3"
 FELIX = "calico-felix"
-#: ``{}`` is the version of Kubernetes or Python.
+#: ``{}`` is the version of the program.
 _PACKAGES = {
+    "actionlint": "actionlint=={}",
     "etcd": "etcd==3.4.16",
     "kube-apiserver": "kubernetes-server=={}",
     "kube-controller-manager": "kubernetes-server=={}",

@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agen
     AGENT_OUTDATED,
     OutdatedAgentError,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.privileges import missing_privileges
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
@@ -27,14 +28,18 @@ def exit_with(module: AnsibleModule, action: Callable[[], dict[str, Any]], **mor
     try:
         result = action()
     except ReconcileError as error:
-        module.fail_json(msg=_message(error), **error.details, **more)
+        module.fail_json(msg=_message(module, error), **error.details, **more)
     except OutdatedAgentError as error:
-        module.fail_json(msg=_message(error), changed=False, **{AGENT_OUTDATED: True}, **more)
-    except (NetfilterError, ValueError) as error:
-        module.fail_json(msg=_message(error), changed=False, **more)
+        module.fail_json(msg=_message(module, error), changed=False, **{AGENT_OUTDATED: True}, **more)
+    except (NetfilterError, ValueError, PermissionError) as error:
+        module.fail_json(msg=_message(module, error), changed=False, **more)
     module.exit_json(**result, **more)
 
 
-def _message(error: Exception) -> str:
+def _message(module: AnsibleModule, error: Exception) -> str:
     """Return the text of an error, which can quote rules. Ansible would print control characters as they are."""
-    return "\n".join(map(printable, str(error).split("\n")))
+    text = "\n".join(map(printable, str(error).split("\n")))
+    is_offline = module.params.get("state") == "rendered" or bool(module.params.get("saves"))
+    # A ValueError is about the input.
+    advice = missing_privileges(error, uses_kernel=not is_offline and not isinstance(error, ValueError))
+    return f"{advice}. The error was: {text}" if advice else text

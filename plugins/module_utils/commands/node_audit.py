@@ -18,9 +18,11 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison, earlier_runs_fact
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import WORKLOADS
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.privileges import lacks_net_admin
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.health import FELIX_HEALTH
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import LOCAL_SOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import PROXY_ANSWERS
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
@@ -123,8 +125,22 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
 
 
 def respond(request: str) -> str:
-    """Return the packed ``AuditResponse`` to a packed ``AuditRequest``."""
-    return pack(audit_node(AuditRequest(*unpack(request))))
+    """Return the packed ``AuditResponse`` to a packed ``AuditRequest``. Raises ``NetfilterError``."""
+    asked = AuditRequest(*unpack(request))
+    response = audit_node(asked)
+    if lacks_net_admin() and not any(params["saves"] for params in asked.modules.values()):
+        # No rule can be read then. That is one error of the task, and no finding about the node.
+        errors = _errors_in(response)
+        if errors:
+            raise NetfilterError(errors[0])
+    return pack(response)
+
+
+def _errors_in(response: AuditResponse) -> list[str]:
+    errors = [result["msg"] for result in response["modules"].values() if result.get("failed")]
+    if response["state"]:
+        errors += [text for text, is_missing in decompress(response["state"])["errors"].values() if not is_missing]
+    return errors
 
 
 def state_in(response: str) -> NodeState:

@@ -15,6 +15,7 @@ from typing import NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
 
 GZIP_MAGIC = b"\x1f\x8b"
+VAULT_MAGIC = b"$ANSIBLE_VAULT;"
 NO_MEMORY = "does not fit into the memory of this process"
 _OTHER_MAGIC = {b"\xfd7zXZ\0": "xz", b"BZh9": "bzip2", b"\x28\xb5\x2f\xfd": "zstd", b"PK\x03\x04": "zip"}
 #: Bytes that are decompressed in one step. They can expand by a factor of 1,000.
@@ -53,7 +54,11 @@ def read_bytes(path: str) -> bytes:
         raise InputError(f"cannot be read: {error.strerror}") from None
     if size > limits.FILE_BYTES:
         raise InputError(f"has more than {limits.FILE_BYTES} bytes")
-    return b"".join(parts)
+    content = b"".join(parts)
+    if content.startswith(VAULT_MAGIC):
+        raise InputError("is encrypted with Ansible Vault. Only exports and saved files that the controller reads are "
+                         "decrypted. Use a decrypted copy")
+    return content
 
 
 def to_utf8(data: bytes) -> bytes:

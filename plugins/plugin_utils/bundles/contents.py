@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts impo
     node_file,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
+from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import decrypted, decrypted_path
 
 _SIGNS = {tool: re.compile(rf"(?:^|(?<=/))(?:{layout.sign})$").search for tool, layout in LAYOUTS.items()}
 
@@ -41,8 +42,8 @@ class Member(NamedTuple):
 
 
 def has_members(path: str) -> bool:
-    """Return whether a path is a directory or an archive."""
-    return os.path.isdir(path) or is_archive(path)
+    """Return whether a path is a directory or an archive. Raises ``ClusterFileError``."""
+    return os.path.isdir(path) or is_archive(decrypted_path(path))
 
 
 def members_of(source: str) -> list[Member]:
@@ -90,4 +91,5 @@ def _directory(top: str) -> Iterator[tuple[str, str]]:
 
 
 def _archive(path: str) -> dict[str, str]:
-    return once_per_run(C.DEFAULT_LOCAL_TMP, "archive", [path], partial(unpack_archive, InputFile(path, path)))
+    archive = decrypted(InputFile(path, path))
+    return once_per_run(C.DEFAULT_LOCAL_TMP, "archive", [path], partial(unpack_archive, archive))

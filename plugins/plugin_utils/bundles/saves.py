@@ -32,6 +32,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.nodes import describe_nodes, internal_ip
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import objects_in
 from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
+from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import decrypted
 
 _in_export = re.compile(r"(?:^|/)(?:cluster-scoped-resources|namespaces)/").search
 
@@ -62,7 +63,7 @@ def find_node(source: str, node: str) -> SavedNode:
     path = os.path.join(source, node)
     files = find_node_files(path)
     if files or not os.path.exists(source):
-        return SavedNode(path, files)
+        return SavedNode(path, {part: list(map(decrypted, of_part)) for part, of_part in files.items()})
     if not has_members(source):
         raise ClusterFileError(f"saves: {source} is neither a directory nor a tar or zip archive")
     nodes, has_bundle = _nodes(source)
@@ -73,7 +74,7 @@ def find_node(source: str, node: str) -> SavedNode:
     places = sorted({one.bundle or os.path.dirname(one.file.title) for one in members})
     if len(places) > 1:
         raise ClusterFileError(f"saves: {places[0]} and {places[1]} both have files of {node}. Use one of them")
-    return SavedNode(path, {part: [one.file for one in members if one.part == part]
+    return SavedNode(path, {part: [decrypted(one.file) for one in members if one.part == part]
                             for part in {one.part for one in members}},
                      members[0].bundle if members else source * has_bundle)
 
@@ -108,7 +109,7 @@ def _host_of(bundle: str, members: Sequence[Member]) -> str:
     """Return the node on which a bundle was made."""
     for one in (one for one in members if one.part in (HOSTNAME, ADDRESSES)):
         try:
-            text = read_text(one.file.path).lower()
+            text = read_text(decrypted(one.file).path).lower()
         except InputError as error:
             raise ClusterFileError(f"saves: {one.file.title} {error}") from None
         names = re.findall(r'(?m)(?:^|"name": *")([a-z0-9][a-z0-9.-]*)(?:$|")', text)

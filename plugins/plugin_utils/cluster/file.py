@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript i
 from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import NO_MEMORY
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
+from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import decrypted_path
 
 _SafeLoader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _TAG = "tag:yaml.org,2002:"
@@ -32,9 +33,9 @@ _IN_PROGRESS = -1
 
 
 def load_items(path: str, warnings: list[str] | None = None) -> list[Any]:
-    """Return the objects in a JSON or YAML file, which can be compressed with gzip. Raises ``ClusterFileError``."""
+    """Return the objects in a JSON or YAML file, also with gzip and Ansible Vault. Raises ``ClusterFileError``."""
     with no_garbage_collection():
-        return list_items(path, parse_documents(path, decompress(path, read_file(path), warnings)))
+        return list_items(path, parse_documents(path, decompress(path, read_file(decrypted_path(path)), warnings)))
 
 
 def parse_documents(path: str, data: bytes) -> list[Any]:

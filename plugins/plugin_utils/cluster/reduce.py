@@ -38,6 +38,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.files import (
     sha256_of,
     write_private,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import decrypted_path
 
 #: Follows the path of a reduced file.
 _NAMES = ".pods"
@@ -92,10 +93,11 @@ def _create(sources: Sequence[str], target: str, log: Callable[[str], None]) -> 
     source = ", ".join(sources)
     expected = sha256_in_name(source) if len(sources) == 1 else None
     if expected is not None:  # A snapshot is already reduced.
-        sha256 = sha256_of(source)
+        snapshot = decrypted_path(source)
+        sha256 = sha256_of(snapshot)
         if sha256 != expected:
             raise ClusterFileError(f"cluster: the snapshot {source} was modified: its SHA-256 is {sha256}")
-        shutil.copyfile(source, target)
+        shutil.copyfile(snapshot, target)
         write_pod_names(target + _NAMES, read_pod_names(beside_snapshot(source), sha256), sha256)
         return sha256
     log(f"nodenet: reducing {source}")

@@ -45,6 +45,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import 
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import title
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.version_3 import as_version_3
+from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import decrypted, use_vault_passwords
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import BLOCKS, WORKLOAD_RESOURCES, kind_of
 
 #: Other programs have kinds with the same names, such as the Nodes of Longhorn.
@@ -61,7 +62,9 @@ def find_on_controller(action: Any, option: str, paths: Any) -> list[str]:
     """Return the paths of the files and directories that an option of a task names. Raises ``ClusterFileError``.
 
     Like other modules, this searches relative paths in the directory ``files`` of the role or playbook first.
+    From now on, the files can be read with the vault passwords of the task.
     """
+    use_vault_passwords(action._loader)
     paths = check_type_list(paths)
     if len(paths) > 1:
         # Ansible splits a text at commas, which can also be part of one path.
@@ -135,7 +138,7 @@ def _of_members(members: Sequence[Member], warnings: list[str]) -> Iterator[tupl
 
 def _load_member(member: Member, warnings: list[str]) -> list[Any] | None:
     """Return the objects in a file; None if it has other content."""
-    path, title = member.file
+    path, title = decrypted(member.file)
     if member.bundle and title.endswith("-errors.json"):
         warnings.append(f"cluster: {title} says that objects could not be listed, so the bundle may lack some")
         return None

@@ -1,0 +1,39 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The task of the playbook ``molecule_init``."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import Any
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.plugin_utils.repository import RepositoryError, find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+
+
+class ActionModule(ActionBase):
+    """Add the scenario to the directory ``dest``, and the files for the CI system ``ci``."""
+
+    _requires_connection = False
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Write the missing files, and say what is left to the user."""
+        super().run(tmp, task_vars)
+        warn_about_unknown(task_vars or {})
+        try:
+            additions = find_additions(Path(self._task.args["dest"]), self._task.args["ci"])
+            if not self._task.check_mode:
+                additions.write()
+        except (RepositoryError, OSError) as error:
+            raise AnsibleActionFail(str(error)) from None
+        for name in additions.files:
+            Display().display(f"new:  {name}")
+        for name in additions.kept:
+            Display().display(f"kept: {name}")
+        for text in additions.to_do:
+            Display().warning(text)
+        return {"changed": bool(additions.files)}

@@ -1,0 +1,102 @@
+---
+# Tests each pull request with Molecule, and plans each merged change on the real nodes.
+# docs/ci.md of metal.nodenet says how to set up the secrets, the environment and the runner.
+name: nodenet
+"on":
+  pull_request:
+  push:
+    branches: [main, master]
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  # Runs the code of a pull request. Give it nothing that reaches the cluster.
+  molecule:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install Ansible and the collection
+        run: |
+          python3 -m venv .nodenet-ci
+          .nodenet-ci/bin/pip install --quiet ansible molecule netaddr jmespath
+          export ANSIBLE_COLLECTIONS_PATH="$PWD/.nodenet-ci/collections"
+          .nodenet-ci/bin/ansible-galaxy collection install --no-deps --force -r requirements.yml
+      - name: Test the variables on containers
+        env:
+          NODENET_TEST_VAULT_PASSWORD: ${{ secrets.NODENET_TEST_VAULT_PASSWORD }}
+        run: |
+          export PATH="$PWD/.nodenet-ci/bin:$PATH" ANSIBLE_COLLECTIONS_PATH="$PWD/.nodenet-ci/collections"
+          secrets=$(mktemp -d)
+          trap 'rm -rf "$secrets"; sudo chown -R "$(id -u):$(id -g)" .' EXIT
+          if [ -n "${NODENET_TEST_VAULT_PASSWORD:-}" ]; then
+            printenv NODENET_TEST_VAULT_PASSWORD >"$secrets/test-vault"
+            export ANSIBLE_VAULT_PASSWORD_FILE="$secrets/test-vault"
+          fi
+          sudo --preserve-env=ANSIBLE_COLLECTIONS_PATH,ANSIBLE_VAULT_PASSWORD_FILE env "PATH=$PATH" \
+            molecule test -s nodenet --no-command-borders
+      - name: Publish the test results
+        if: always()
+        uses: actions/upload-artifact@v6
+        with:
+          name: molecule
+          path: molecule/*/nodenet-junit.xml
+
+  # Reads the real nodes, and changes no rules. Only this job gets the secrets of the environment.
+  plan:
+    if: github.event_name != 'pull_request'
+    needs: molecule
+    runs-on: self-hosted
+    environment: nodenet-cluster
+    concurrency: nodenet-cluster
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - name: Install Ansible and the collection
+        run: |
+          python3 -m venv .nodenet-ci
+          .nodenet-ci/bin/pip install --quiet ansible kubernetes netaddr jmespath
+          export ANSIBLE_COLLECTIONS_PATH="$PWD/.nodenet-ci/collections"
+          .nodenet-ci/bin/ansible-galaxy collection install --no-deps --force -r requirements.yml
+      - name: Plan
+        env:
+          ANSIBLE_INVENTORY: "inventory.yml"
+          NODENET_TEST_VAULT_PASSWORD: ${{ secrets.NODENET_TEST_VAULT_PASSWORD }}
+          NODENET_VAULT_PASSWORD: ${{ secrets.NODENET_VAULT_PASSWORD }}
+          NODENET_SSH_KEY: ${{ secrets.NODENET_SSH_KEY }}
+          NODENET_KUBECONFIG: ${{ secrets.NODENET_KUBECONFIG }}
+        run: |
+          export PATH="$PWD/.nodenet-ci/bin:$PATH" ANSIBLE_COLLECTIONS_PATH="$PWD/.nodenet-ci/collections"
+          secrets=$(mktemp -d)
+          trap 'rm -rf "$secrets"' EXIT
+          if [ -n "${NODENET_TEST_VAULT_PASSWORD:-}" ]; then
+            printenv NODENET_TEST_VAULT_PASSWORD >"$secrets/test-vault"
+            export ANSIBLE_VAULT_PASSWORD_FILE="$secrets/test-vault"
+          fi
+          if [ -n "${NODENET_VAULT_PASSWORD:-}" ]; then
+            printenv NODENET_VAULT_PASSWORD >"$secrets/vault"
+            export ANSIBLE_VAULT_IDENTITY_LIST="$secrets/vault"
+          fi
+          if [ -n "${NODENET_SSH_KEY:-}" ]; then
+            (umask 077 && printenv NODENET_SSH_KEY >"$secrets/ssh-key")
+            export ANSIBLE_PRIVATE_KEY_FILE="$secrets/ssh-key"
+          fi
+          if [ -n "${NODENET_KUBECONFIG:-}" ]; then
+            printenv NODENET_KUBECONFIG >"$secrets/kubeconfig"
+            export KUBECONFIG="$secrets/kubeconfig"
+          fi
+          ansible-playbook metal.nodenet.plan -e nodenet_dir=nodenet-reports
+      - name: Show the plan in the summary
+        if: always()
+        run: |
+          if [ -f nodenet-reports/plan.md ]; then cat nodenet-reports/plan.md >>"$GITHUB_STEP_SUMMARY"; fi
+      - name: Publish the plan
+        if: always()
+        uses: actions/upload-artifact@v6
+        with:
+          name: plan
+          path: nodenet-reports/plan.*

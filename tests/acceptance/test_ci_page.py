@@ -1,0 +1,119 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A new repository follows docs/ci.md. ``test_molecule_page.py`` runs the job molecule, because that takes long."""
+
+from __future__ import annotations
+
+import os
+import re
+import shutil
+import subprocess
+from xml.etree import ElementTree
+
+import pytest
+import yaml
+from live.binaries import binary
+from support.ci_jobs import FILES, Job
+from support.cluster_api import PATHS, TOKEN, api_server
+from support.fleet import cluster
+from support.node import node
+from support.user_repository import TOP, write_files
+
+SETUP = re.findall(r"(?ms)^```sh\n(.*?)^```$", (TOP / "docs/ci.md").read_text())[0]
+PASSWORDS = {"NODENET_TEST_VAULT_PASSWORD": "for the $tests", "NODENET_VAULT_PASSWORD": 'for "the" cluster'}
+
+
+def shell(commands, folder, **variables):
+    return subprocess.run(["sh", "-ec", commands], cwd=folder, env={**os.environ, **variables}, text=True,
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, check=True).stdout
+
+
+@pytest.fixture(scope="module")
+def new_repository(tmp_path_factory):
+    """A repository with the files for both systems. Its inventory does not have the default name."""
+    folder = tmp_path_factory.mktemp("ci") / "repository"
+    write_files(folder, {"molecule/nodenet/settings.yml": {"inventory": "prod/hosts.yml", "cluster": "cluster.json"}})
+    commands = SETUP.replace("CHECKOUT", str(TOP)) + SETUP.splitlines()[-1].replace("github", "gitlab")
+    shell(f"git init --quiet\n{commands}", folder, ANSIBLE_COLLECTIONS_PATH=str(folder.parent / "collections"),
+          ANSIBLE_COLLECTIONS_SCAN_SYS_PATH="false")
+    return folder
+
+
+def test_actionlint_accepts_the_file_for_github(new_repository):
+    # It checks the commands only if it finds shellcheck.
+    assert shutil.which("shellcheck")
+    subprocess.run([binary("actionlint", "1.7.12"), FILES["github"]], cwd=new_repository, check=True)
+
+
+def test_the_files_for_gitlab_match_its_schema(new_repository):
+    shell(f"check-jsonschema --builtin-schema vendor.gitlab-ci .gitlab-ci.yml {FILES['gitlab']} >&2", new_repository)
+
+
+@pytest.mark.parametrize("name", ["molecule", "plan"])
+def test_both_systems_run_the_same_commands(new_repository, name):
+    github, gitlab = (Job(new_repository, ci, name) for ci in FILES)
+    assert "\n".join(step.commands for step in github.steps[:2]) == gitlab.steps[0].commands
+
+
+def test_a_pull_request_gets_nothing_of_the_cluster(new_repository):
+    github, gitlab = (yaml.safe_load((new_repository / name).read_text()) for name in FILES.values())
+    plan = github["jobs"].pop("plan")
+    assert "pull_request" in github["on"]
+    assert re.findall(r"secrets\.(\w+)|self-hosted|environment", str(github)) == ["NODENET_TEST_VAULT_PASSWORD"]
+    assert (plan["if"], plan["environment"]) == ("github.event_name != 'pull_request'", "nodenet-cluster")
+    assert gitlab.pop("nodenet-plan")["rules"] == [{"if": "$CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH"}]
+    assert "nodenet-cluster" not in str(gitlab)
+
+
+@pytest.fixture
+def production(new_repository, tmp_path):
+    """Yield the repository and the secrets. The plan needs all four: for SSH, the API server and its variables."""
+    repository = shutil.copytree(new_repository, tmp_path / "repository")
+    shell("for name in host user; do ssh-keygen -q -t ed25519 -N '' -f $name; done", tmp_path)
+    with node() as host, api_server({path: (*kind, []) for path, kind in PATHS.items()}) as api:
+        host.add_interface("eth0", ["192.0.2.11/24"])
+        api.put(*cluster(["10.244.1.5"], nodes=["node1"])["items"][:-1])
+        write_files(tmp_path, {
+            **PASSWORDS, "known_hosts": f"node1 {(tmp_path / 'host.pub').read_text()}",
+            "sshd_config": f"HostKey {tmp_path}/host\nAuthorizedKeysFile {tmp_path}/user.pub\nStrictModes no\n"
+                           "PasswordAuthentication no\nSubsystem sftp internal-sftp\n",
+            # sshd talks over pipes. ip gives it a mount namespace of its own.
+            "ssh_config": f"ProxyCommand ip netns exec {host.name} sh -c 'mount -t tmpfs none /run && mkdir /run/sshd "
+                          f"&& exec {shutil.which('sshd')} -i -f {tmp_path}/sshd_config'\n"
+                          f"UserKnownHostsFile {tmp_path}/known_hosts\n"})
+        write_files(repository, {
+            "prod/hosts.yml": {"nodes": {"hosts": {"node1": None}, "vars": {
+                "ansible_ssh_args": f"-F {tmp_path}/ssh_config", "ansible_pipelining": True,
+                "ansible_remote_tmp": str(tmp_path / "remote"), "ansible_python_interpreter": "/usr/bin/python3",
+                "nodenet_cluster_api": {}, "node_state_dir": str(tmp_path / "state")}}},
+            "prod/group_vars/nodes.yml": {"node_name": "node1"}})
+        shell("""ansible-vault encrypt --vault-password-file ../NODENET_TEST_VAULT_PASSWORD prod/group_vars/nodes.yml
+              ansible-vault encrypt_string --vault-password-file ../NODENET_VAULT_PASSWORD --name ansible_user root \\
+                >prod/group_vars/all.yml""", repository)
+        kubeconfig = {"current-context": "ci", "users": [{"name": "ci", "user": {"token": TOKEN}}],
+                      "contexts": [{"name": "ci", "context": {"cluster": "ci", "user": "ci"}}],
+                      "clusters": [{"name": "ci", "cluster": {"server": api.host}}]}
+        # CI systems drop the last line break of a secret, without which ssh refuses a key.
+        yield repository, {**PASSWORDS, "NODENET_SSH_KEY": (tmp_path / "user").read_text().strip(),
+                           "NODENET_KUBECONFIG": yaml.safe_dump(kubeconfig)}
+        assert "KUBE" not in host.save("ipv4")
+
+
+def test_the_job_plan_publishes_its_markdown(production):
+    repository, secrets = production
+    job = Job(repository, "github", "plan", **secrets)
+    output = job.run()
+    assert [path.name for path in job.artifacts()] == ["plan.html", "plan.json", "plan.md", "plan.xml"]
+    assert "default/web0" in job.summary.read_text()
+    for text in (output, *(path.read_text() for path in job.artifacts())):
+        assert not any(secret in text for secret in (*PASSWORDS.values(), TOKEN, "PRIVATE KEY"))
+
+
+def test_the_job_plan_fails_and_reports_if_the_node_refuses_the_key(production, tmp_path):
+    repository, secrets = production
+    job = Job(repository, "gitlab", "plan", **{**secrets, "NODENET_SSH_KEY": (tmp_path / "host").read_text()})
+    output = job.run(succeeds=False)
+    *_others, markdown, junit = job.artifacts()
+    assert output.endswith(markdown.read_text())
+    assert "Permission denied" in ElementTree.tostring(ElementTree.parse(junit).find(".//error"), "unicode")
