@@ -109,19 +109,23 @@ def test_prerequisites_accept_read_only_sysctls_with_the_right_values(fleet: Fle
     assert sysctl(one, LOCALNET) == "0"
 
 
-#: A module that is called like a package manager, and prints what it should install.
+#: A module that is called like a package manager.
 PACKAGES = """from ansible.module_utils.basic import AnsibleModule
 module = AnsibleModule({"name": {"type": "list", "elements": "str"}, "state": {}})
-module.exit_json(changed=True, msg="installs " + " ".join(module.params["name"]))
+module.exit_json(changed=True)
 """
+EXTRA_MODULES = f"kernel-modules-extra-{os.uname().release}"
 
 
-@pytest.mark.parametrize(("name", "version", "result"), [
-    ("Rocky", "10.1", f"installs ipset kernel-modules-extra-{os.uname().release}"),
-    ("Debian", "13", "does not know which packages of Debian (family Debian) contain xt_comment.ko"),
-    ("Alpine", "3.22", "of Alpine (family Alpine) contain ipset, xt_comment.ko. Set their names in"),
+@pytest.mark.parametrize(("name", "version", "has_iptables", "result"), [
+    ("Rocky", "10.1", True, f"installed ipset, {EXTRA_MODULES}."),
+    ("Rocky", "10.1", False, f"installed {EXTRA_MODULES}."),
+    ("Debian", "13", True, "does not know which packages of Debian (family Debian) contain xt_comment.ko"),
+    ("Debian", "13", False, "changed=0 unreachable=0 failed=0"),
+    ("Alpine", "3.22", True, "of Alpine (family Alpine) contain ipset, xt_comment.ko. Set their names in"),
 ])
-def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, version: str, result: str) -> None:
+def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, version: str, has_iptables: bool,
+                                                     result: str) -> None:
     """The node lacks ipset. Its kernel has modules, but not those of iptables."""
     folder = fleet.folder
     (folder / "os-release").write_text(f'NAME="{name}"\nID="{name.lower()}"\nVERSION_ID="{version}"\n')
@@ -133,7 +137,8 @@ def test_prerequisites_install_only_missing_packages(fleet: Fleet, name: str, ve
     mounts = in_mounts(folder, f"mount -t overlay -o lowerdir={folder}/lib:/usr/lib overlay /usr/lib",
                        f"mount --bind {folder}/os-release /etc/os-release", "mount --bind /dev/null /usr/sbin/ipset",
                        "mount -t tmpfs tmpfs /sys/module", f"export PATH={folder}/bin:$PATH")
-    done = fleet.role("prerequisites", "-v", **{**DISABLED, **mounts, "prerequisites_install": True},
+    done = fleet.role("prerequisites", **{**DISABLED, **mounts, "prerequisites_install": True},
+                      prerequisites_iptables=has_iptables, prerequisites_nftables=not has_iptables,
                       prerequisites_route_localnet="never", ansible_package_use="ansible.legacy.show_packages")
     assert result in done.flat, done.text
 
@@ -163,7 +168,39 @@ def test_nftables_mode_needs_nft_and_no_iptables(fleet: Fleet, calico: dict[str,
     done = fleet.role("node", "-v", tasks_from="prerequisites", **{**DISABLED, "prerequisites_install": True},
                       **without("nft"), kube_nat_mode="nftables", ansible_package_use="ansible.legacy.show_packages",
                       **calico)
-    assert re.search(r"msg: installs (kmod )?nftables$", done.ok().stdout, re.MULTILINE)
+    assert re.search(r"installed (kmod, )?nftables\.", done.ok().flat)
+
+
+def test_prerequisites_keep_a_file_of_the_user_and_warn_about_one_that_overrides_it(fleet: Fleet) -> None:
+    own, directory = fleet.folder / "mine.conf", fleet.folder / "sysctl.d"
+    directory.mkdir()
+    own.write_text("# mine\nvm.swappiness = 3\n")
+    own.chmod(0o640)
+    (directory / "90-nodenet.conf").symlink_to(own)
+    (directory / "99-hardening.conf").write_text("net/ipv4/ip_forward = 0\n")
+    done = fleet.role("prerequisites", "--diff", **{**DISABLED, "prerequisites_ip_forward": True},
+                      **in_mounts(fleet.folder, f"mount --bind {directory} /etc/sysctl.d"),
+                      prerequisites_route_localnet="never", prerequisites_sysctl_file="/etc/sysctl.d/90-nodenet.conf")
+    assert f"[WARNING]: node-1: /etc/sysctl.d/99-hardening.conf overrides {FORWARD}=1 of" in done.ok().flat
+    assert f"+{FORWARD}=1" in done.stdout
+    assert (own.read_text(), own.stat().st_mode & 0o777) == (f"# mine\nvm.swappiness = 3\n{FORWARD}=1\n", 0o640)
+
+
+def test_route_localnet_is_not_set_if_the_rules_cannot_be_read(fleet: Fleet) -> None:
+    node = fleet.nodes["node-1"]
+    node.exec("sysctl", "-qw", f"{LOCALNET}=0")
+    node.module(services=[service()], endpoint_slices=[], localhost_nodeports=False)
+    done = fleet.role("prerequisites", **DISABLED,
+                      **in_mounts(fleet.folder, "mount --bind /dev/null /usr/sbin/xtables-nft-multi"))
+    assert f"{LOCALNET} is not set, because the service rules cannot be read" in done.ok().flat
+    assert sysctl(node, LOCALNET) == "0"
+
+
+@pytest.mark.parametrize(("variable", "value"), [("prerequisites_route_localnet", "sometimes"),
+                                                 ("prerequisites_install", "perhaps")])
+def test_the_role_node_names_an_invalid_variable_of_prerequisites(fleet: Fleet, variable: str, value: str) -> None:
+    fleet.role("node", tasks_from="prerequisites", **{**DISABLED, variable: value}).failed(variable, value)
+    assert not (fleet.folder / "sysctl.conf").exists()
 
 
 def test_prerequisites_are_removed(fleet: Fleet) -> None:

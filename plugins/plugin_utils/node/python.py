@@ -43,7 +43,7 @@ def run_on_node(action: Any, module: str | None, arguments: Mapping[str, Any],
     if not interpreters.used or not interpreters.newest or interpreters.newest.version < NEEDED:
         return {"failed": True, "changed": False, "msg": interpreters.problem(command)}
     path = interpreters.newest.path
-    return {**run(_with_interpreter(variables or {}, action._task.delegate_to, path)), NEWER_PYTHON: path}
+    return {**run(with_interpreter(variables or {}, action._task.delegate_to, path)), NEWER_PYTHON: path}
 
 
 def _search(action: Any, command: str) -> Interpreters | None:
@@ -54,9 +54,10 @@ def _search(action: Any, command: str) -> Interpreters | None:
         return None
 
 
-def _with_interpreter(variables: Mapping[str, Any], delegate: str | None, path: str) -> dict[str, Any]:
+def with_interpreter(variables: Mapping[str, Any], delegate: str | None, path: str) -> dict[str, Any]:
+    """Return the variables of a task with another Python for its host, or for the one to which it is delegated."""
     if not delegate:
         return {**variables, "ansible_python_interpreter": path}
     delegates = variables["ansible_delegated_vars"]
     return {**variables,
-            "ansible_delegated_vars": {**delegates, delegate: _with_interpreter(delegates[delegate], None, path)}}
+            "ansible_delegated_vars": {**delegates, delegate: with_interpreter(delegates[delegate], None, path)}}

@@ -29,6 +29,8 @@ VARIABLE = "nodenet_node_timeout"
 _DEFAULT, _SERVICES_PER_SECOND = 240, 50
 #: The default for installing packages, which depends on a mirror and is harmful to interrupt.
 _DEFAULT_FOR_PACKAGES = 1800
+PACKAGE_ACTION = "ansible.builtin.package"
+_METHODS = ("exec_command", "put_file", "fetch_file", "reset")
 #: Seconds after which the progress names a node.
 _SLOW = 5
 #: SIGALRM belongs to the keyword ``timeout``, which tasks of the user may have.
@@ -48,9 +50,20 @@ def limit_connection(action: Any, variables: Variables) -> None:
     """Make the connection of an action plugin raise ``AnsibleActionFail`` if its host does not answer in time."""
     connection = action._connection
     limit = _TimeLimit(action._task, connection, variables)
-    for name in ("exec_command", "put_file", "fetch_file", "reset"):
+    for name in _METHODS:
         # The method of the class, because the items of a loop share their connection.
         setattr(connection, name, partial(limit.call, partial(getattr(type(connection), name), connection)))
+
+
+@contextmanager
+def keeping_limit(connection: Any) -> Iterator[None]:
+    """Give a connection its limit back after an inner action plugin has set its own."""
+    methods = {name: getattr(connection, name) for name in _METHODS}
+    try:
+        yield
+    finally:
+        for name, method in methods.items():
+            setattr(connection, name, method)
 
 
 def seconds_for(action_name: str, variables: Variables) -> int:
@@ -60,7 +73,7 @@ def seconds_for(action_name: str, variables: Variables) -> int:
         if not str(given).isdecimal() or not 0 < int(given) <= threading.TIMEOUT_MAX:
             raise AnsibleActionFail(f"{VARIABLE}: {short_repr(given)} is not a positive whole number of seconds")
         return int(given)
-    if action_name == "ansible.builtin.package":
+    if action_name == PACKAGE_ACTION:
         return _DEFAULT_FOR_PACKAGES
     services = (variables.raw.get("fleet_snapshot") or {}).get("services") or 0
     seconds = _DEFAULT + int(services) // _SERVICES_PER_SECOND

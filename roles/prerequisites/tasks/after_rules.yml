@@ -1,8 +1,11 @@
 ---
 # For the role node and apply.yml, which have run main.yml before they wrote the rules.
 - name: Set route_localnet if the new rules need it
-  ansible.builtin.include_tasks: route_localnet.yml
-  when:
-    - not ansible_check_mode
-    - prerequisites_localnet_by_rules | bool
-    - prerequisites_node.service_rules != 'with_localhost'
+  metal.nodenet.prepare_node:
+    stage: after_rules
+    route_localnet: "{{ prerequisites_route_localnet }}"
+    layout: "{{ prerequisites_layout }}"
+    nodeport_addresses: "{{ prerequisites_nodeport_addresses }}"
+    localhost_nodeports: "{{ prerequisites_localhost_nodeports }}"
+    sysctl_file: "{{ prerequisites_sysctl_file }}"
+  tags: [nodenet, prerequisites]

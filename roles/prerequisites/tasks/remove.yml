@@ -1,8 +1,7 @@
 ---
 - name: Remove the sysctl file and the module file
-  ansible.builtin.file:
-    path: "{{ item }}"
+  metal.nodenet.prepare_node:
     state: absent
-  loop:
-    - "{{ prerequisites_sysctl_file }}"
-    - "{{ prerequisites_modules_file }}"
+    sysctl_file: "{{ prerequisites_sysctl_file }}"
+    modules_file: "{{ prerequisites_modules_file }}"
+  tags: [nodenet, prerequisites]

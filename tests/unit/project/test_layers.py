@@ -16,7 +16,7 @@ _INSIDE = _PACKAGE + "module_utils."
 #: The topmost layer is first. Files and folders of one line do not import each other.
 _LAYERS = (
     ("commands",),
-    ("agent",),
+    ("agent", "system"),
     ("audit", "probes"),
     ("diagnosis",),
     ("kube_proxy", "felix"),

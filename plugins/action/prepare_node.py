@@ -1,0 +1,94 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Action plugin of ``prepare_node``. It calls a node once, unless packages must be installed."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ansible.errors import AnsibleActionFail
+from ansible.plugins.action import ActionBase
+from ansible_collections.metal.nodenet.plugins.filter.route_localnet import route_localnet
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_node import MISSING, PrepareOptions
+from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import AFTER_RULES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.packages import package_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import NEWER_PYTHON, run_on_node, with_interpreter
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.role_task import checked_arguments, shown_result
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import PACKAGE_ACTION, keeping_limit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import evaluate
+from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+
+
+class ActionModule(ActionBase):
+    """Run the module. If it asks for packages, install them and run it again."""
+
+    _requires_connection = True
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Run the task on one host and return the module's result."""
+        variables = task_vars or {}
+        super().run(None, variables)
+        warn_about_unknown(variables)
+        arguments = checked_arguments(self._task.args, PrepareOptions.argument_spec(), "prerequisites_")
+        if arguments["route_localnet"] == "auto" and not route_localnet(
+                arguments["layout"], arguments.get("nodeport_addresses", ()), arguments["localhost_nodeports"]):
+            arguments["route_localnet"] = "never"
+        # Check mode has written no rules, and without auto the task before the rules has decided.
+        if arguments["stage"] == AFTER_RULES and (self._task.check_mode or arguments["route_localnet"] != "auto"):
+            return {"changed": False}
+        try:
+            result = run_on_node(self, None, arguments, variables)
+            if MISSING in result:
+                result = self._with_packages(result, arguments, variables)
+        finally:
+            self._remove_tmp_path(self._connection._shell.tmpdir)
+        result.pop(NEWER_PYTHON, None)
+        return shown_result(result, variables["inventory_hostname"])
+
+    def _with_packages(self, first: Mapping[str, Any], arguments: Mapping[str, Any],
+                       variables: dict[str, Any]) -> dict[str, Any]:
+        """Install what the first run of the module has asked for, and return the result of both."""
+        if NEWER_PYTHON in first:
+            variables = with_interpreter(variables, self._task.delegate_to, first[NEWER_PYTHON])
+        names = arguments.get("packages") or self._package_names(first[MISSING], variables)
+        # A node that has everything may have no package repository.
+        installed = self._install(names, variables) if names else {}
+        if installed.get("failed"):
+            return installed
+        result = run_on_node(self, None, {**arguments, "install": False}, variables)
+        if installed.get("changed"):
+            verb = "would install" if self._task.check_mode else "installed"
+            result["changed"] = True
+            if not result.get("failed"):
+                result["notes"].insert(0, f"{verb} {', '.join(names)}.")
+        if installed.get("diff"):
+            result["diff"] = [installed["diff"], *result.get("diff", ())]
+        if installed.get("warnings"):
+            result["warnings"] = [*installed["warnings"], *(result.get("warnings") or ())]
+        return result
+
+    def _package_names(self, missing: Mapping[str, list[str]], variables: dict[str, Any]) -> list[str]:
+        host = variables["inventory_hostname"]
+        setup = run_on_node(self, "ansible.builtin.setup",
+                            {"gather_subset": ["!all", "!min", "distribution", "platform"]}, variables)
+        if setup.get("failed"):
+            raise AnsibleActionFail(f"{host}: the distribution cannot be detected: {setup.get('msg')}")
+        try:
+            return package_names(setup["ansible_facts"], missing["required"], missing["optional"])
+        except ValueError as error:
+            raise AnsibleActionFail(f"{host}: {error}") from None
+
+    def _install(self, names: list[str], variables: dict[str, Any]) -> dict[str, Any]:
+        """Return the result of ``ansible.builtin.package``, which has its own time limit."""
+        task, loaders = self._task.copy(), self._shared_loader_obj
+        task.action, task.args = PACKAGE_ACTION, {}
+        for defaults in self._task.module_defaults or ():
+            task.args.update(evaluate(self._templar, defaults.get(PACKAGE_ACTION, {})))
+        task.args.update(name=names, state="present")
+        with keeping_limit(self._connection):
+            action = loaders.action_loader.get(task.action, task=task, connection=self._connection, loader=self._loader,
+                                               play_context=self._play_context, templar=self._templar,
+                                               shared_loader_obj=loaders)
+            return dict(action.run(task_vars=variables))

@@ -1,0 +1,235 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The module ``prepare_node``: find missing commands, load br_netfilter, and set sysctls."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool, run_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.system.advertisements import advertised_links
+from ansible_collections.metal.nodenet.plugins.module_utils.system.changes import SystemChanges, read_text
+from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import (
+    AFTER_RULES,
+    ALONE,
+    BEFORE_RULES,
+    needs_route_localnet,
+    read_service_rules,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.system.sysctl_files import (
+    override_warnings,
+    path_of,
+    saved_value,
+    with_value,
+)
+
+#: The key of a result that asks the action plugin for packages. The module has then changed nothing.
+MISSING = "missing"
+#: The names of kernel modules in that result. xt_comment stands for all that iptables needs.
+XT_COMMENT, BR_NETFILTER = "xt_comment.ko", "br_netfilter.ko"
+
+_MODULES_TEXT = "# Written by the role metal.nodenet.prerequisites.\nbr_netfilter\n"
+
+
+@dataclass(frozen=True)
+class PrepareOptions(OptionTable):
+    """The options of the module ``prepare_node``."""
+
+    state: str = option("str", "present", choices=["present", "absent"])
+    stage: str = option("str", ALONE, choices=[ALONE, BEFORE_RULES, AFTER_RULES])
+    install: bool = option("bool", True)
+    packages: Sequence[str] = option("list", [], elements="str")
+    iptables: bool = option("bool", True)
+    nftables: bool = option("bool", False)
+    br_netfilter: bool = option("bool", True)
+    ip_forward: bool = option("bool", True)
+    ipv6_forwarding: bool = option("bool", True)
+    bridge_nf_call: bool = option("bool", True)
+    route_localnet: str = option("str", "auto", choices=["auto", "always", "never"])
+    #: The action plugin turns ``route_localnet=auto`` into ``never`` if these three rule the sysctl out.
+    layout: str = option("str", "auto")
+    nodeport_addresses: Sequence[str] = option("list", [], elements="str")
+    localhost_nodeports: bool = option("bool", True)
+    sysctl_file: str = option("path", "/etc/sysctl.d/90-nodenet.conf")
+    modules_file: str = option("path", "/etc/modules-load.d/nodenet.conf")
+
+    def commands(self) -> list[str]:
+        """Return the commands that the node must have."""
+        commands = ["modprobe", "sysctl"]
+        if self.iptables:
+            commands += ["ipset", "iptables-save"]
+        if self.nftables:
+            commands.append("nft")
+        return commands
+
+
+class _Sysctl(NamedTuple):
+    name: str
+    #: The variable that asks for it, and what happens without it.
+    variable: str
+    consequence: str
+    value: str = "1"
+
+
+_IP_FORWARD = _Sysctl("net.ipv4.ip_forward", "prerequisites_ip_forward",
+                      "the node does not forward IPv4 packets between pods and other networks")
+_IPV6_FORWARDING = _Sysctl("net.ipv6.conf.all.forwarding", "prerequisites_ipv6_forwarding",
+                           "the node does not forward IPv6 packets between pods and other networks")
+_BRIDGE_CALLS = [_Sysctl(f"net.bridge.bridge-nf-call-{tool}", "prerequisites_bridge_nf_call",
+                         f"pods on the same bridge cannot reach each other through an {family} service")
+                 for tool, family in (("iptables", "IPv4"), ("ip6tables", "IPv6"))]
+_ROUTE_LOCALNET = _Sysctl("net.ipv4.conf.all.route_localnet", "prerequisites_route_localnet",
+                          "node ports do not accept connections to loopback addresses")
+
+
+def run(options: PrepareOptions, with_diff: bool, warn: Callable[[str], None]) -> dict[str, Any]:
+    """Run the module ``prepare_node`` and return its result. Raises ``NetfilterError``."""
+    changes = SystemChanges(options.check_mode)
+    if options.state == "absent":
+        changes.remove_file(options.sysctl_file)
+        changes.remove_file(options.modules_file)
+    elif options.stage == AFTER_RULES:
+        if _wants_route_localnet(options, warn):
+            _set_sysctls([], [_ROUTE_LOCALNET], options.sysctl_file, changes, warn)
+    else:
+        accept_ra = _accept_ra_sysctls() if options.ipv6_forwarding else []
+        if options.install:
+            required, optional = _missing(options)
+            if options.packages or required or optional:
+                return {"changed": False, MISSING: {"required": required, "optional": optional}}
+        if options.br_netfilter:
+            _load_br_netfilter(options.modules_file, changes)
+        _set_sysctls(accept_ra, _enabled_sysctls(options, warn), options.sysctl_file, changes, warn)
+    return changes.result(with_diff)
+
+
+def _accept_ra_sysctls() -> list[_Sysctl]:
+    """Return the sysctls that keep the routes from router advertisements. Refuses a node that would lose them."""
+    links = advertised_links()
+    reset = [link.name for link in links if link.is_reset]
+    if reset:
+        raise StateError(f"{', '.join(reset)} gets routes from router advertisements. With IPv6 forwarding, that needs "
+                         "accept_ra=2, but ifupdown sets it to 1 when it starts the interface. Put the line "
+                         "accept_ra 2 into its inet6 stanza in /etc/network/interfaces or interfaces.d, or set "
+                         "prerequisites_ipv6_forwarding to false. Nothing was changed on this node")
+    return [_Sysctl(f"net.ipv6.conf.{link.name.replace('.', '/')}.accept_ra", _IPV6_FORWARDING.variable,
+                    "IPv6 forwarding deletes the routes from router advertisements", "2") for link in links]
+
+
+def _missing(options: PrepareOptions) -> tuple[list[str], list[str]]:
+    """Return what the node lacks: what it must have, and what it gets only if its distribution has a package."""
+    required = [command for command in options.commands() if not find_tool(command)]
+    optional: list[str] = []
+    # A container has no directory with modules.
+    if not os.path.isdir(f"/lib/modules/{os.uname().release}") or not find_tool("modprobe"):
+        return required, optional
+    if not os.path.isdir("/sys/module/xt_comment") and not _can_load("xt_comment"):
+        (required if options.iptables else optional).append(XT_COMMENT)
+    if options.br_netfilter and not _has_br_netfilter() and not _can_load("br_netfilter"):
+        optional.append(BR_NETFILTER)
+    return required, optional
+
+
+def _can_load(module: str) -> bool:
+    try:
+        run_tool([find_tool("modprobe") or "modprobe", "--dry-run", "--quiet", module])
+    except ToolError:
+        return False
+    return True
+
+
+def _has_br_netfilter() -> bool:
+    return _is_br_netfilter_loaded() or _current_value(_BRIDGE_CALLS[0]) is not None
+
+
+def _is_br_netfilter_loaded() -> bool:
+    """Return whether it is loaded as a module. One that is built into the kernel does not have this file."""
+    return os.path.exists("/sys/module/br_netfilter/initstate")
+
+
+def _load_br_netfilter(modules_file: str, changes: SystemChanges) -> None:
+    if _is_br_netfilter_loaded():
+        changes.write_own_file(modules_file, _MODULES_TEXT)
+    elif _has_br_netfilter():
+        return
+    elif _can_load("br_netfilter"):
+        changes.record("br_netfilter", "not loaded\n", "loaded\n")
+        if not changes.check_mode:
+            run_tool([find_tool("modprobe") or "modprobe", "br_netfilter"])
+        changes.write_own_file(modules_file, _MODULES_TEXT)
+    else:
+        changes.notes.append("the kernel module br_netfilter is not available. iptables does not see packets between "
+                             "pods on the same bridge. If this is a container, load the module on its host.")
+
+
+def _enabled_sysctls(options: PrepareOptions, warn: Callable[[str], None]) -> list[_Sysctl]:
+    sysctls = []
+    if options.ip_forward:
+        sysctls.append(_IP_FORWARD)
+    if options.ipv6_forwarding:
+        sysctls.append(_IPV6_FORWARDING)
+    if options.bridge_nf_call:
+        sysctls += _BRIDGE_CALLS
+    if _wants_route_localnet(options, warn):
+        sysctls.append(_ROUTE_LOCALNET)
+    return sysctls
+
+
+def _wants_route_localnet(options: PrepareOptions, warn: Callable[[str], None]) -> bool:
+    if options.route_localnet != "auto":
+        return options.route_localnet == "always"
+    try:
+        return needs_route_localnet(read_service_rules(), options.stage)
+    except NetfilterError as error:
+        warn(f"{_ROUTE_LOCALNET.name} is not set, because the service rules cannot be read: {error}. If node ports "
+             f"must accept connections to loopback addresses, set {_ROUTE_LOCALNET.variable} to always")
+        return False
+
+
+def _current_value(sysctl: _Sysctl) -> str | None:
+    text = read_text(f"/proc/sys/{path_of(sysctl.name)}")
+    return None if text is None else text.strip()
+
+
+def _set_sysctls(first: Sequence[_Sysctl], others: Sequence[_Sysctl], path: str, changes: SystemChanges,
+                 warn: Callable[[str], None]) -> None:
+    """Set sysctls now and at boot. ``first``: those without which no other one may be set."""
+    text, errors = read_text(path) or "", []
+    # The kernel deletes the routes from advertisements at the moment when forwarding is switched on.
+    for sysctl in (*first, *others):
+        current = _current_value(sysctl)
+        if current is None:
+            changes.notes.append(f"{sysctl.name} does not exist and is not set. Without it, {sysctl.consequence}.")
+            continue
+        try:
+            _set_now(sysctl, current, changes)
+        except OSError as error:
+            errors.append(f"{sysctl.name} is {current} and cannot be set to {sysctl.value}: {error.strerror}. Without "
+                          f"it, {sysctl.consequence}. Set it from outside (for a container, use the engine's option "
+                          f"--sysctl), or change {sysctl.variable} if this node does not need it")
+            if sysctl in first:
+                break
+        else:
+            text = with_value(text, sysctl.name, sysctl.value)
+    changes.edit_file(path, text)
+    if errors:
+        raise StateError(errors[0])
+    saved = {sysctl.name: sysctl.value for sysctl in (*first, *others) if saved_value(text, sysctl.name)}
+    for warning in override_warnings(saved, path, text):
+        warn(warning)
+
+
+def _set_now(sysctl: _Sysctl, current: str, changes: SystemChanges) -> None:
+    if current == sysctl.value:
+        return
+    if not changes.check_mode:
+        with open(f"/proc/sys/{path_of(sysctl.name)}", "w", encoding="ascii") as file:
+            file.write(sysctl.value)
+    changes.record(sysctl.name, f"{current}\n", f"{sysctl.value}\n")

@@ -1,0 +1,106 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Changes configuration files of the operating system, and records what a run has changed."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import stat
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import write_atomically
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+
+_MODE = 0o644
+_SELINUX_LABEL = "security.selinux"
+
+
+def read_text(path: str) -> str | None:
+    """Return the content of a file; None if it does not exist. Raises ``StateError``."""
+    try:
+        with open(path, encoding="utf-8", errors="surrogateescape") as file:
+            return file.read()
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    except OSError as error:
+        raise StateError(f"{path} cannot be read: {error.strerror}") from None
+
+
+class SystemChanges:
+    """What one run changes, or would change in check mode. Its methods raise ``StateError``."""
+
+    def __init__(self, check_mode: bool) -> None:
+        self.check_mode = check_mode
+        self.changed = False
+        #: Sentences that the task shows.
+        self.notes: list[str] = []
+        self._diffs: list[dict[str, str]] = []
+
+    def result(self, with_diff: bool) -> dict[str, Any]:
+        """Return the result of the module."""
+        result: dict[str, Any] = {"changed": self.changed, "notes": self.notes}
+        if with_diff and self._diffs:
+            result["diff"] = self._diffs
+        return result
+
+    def record(self, subject: str, before: str, after: str) -> None:
+        """Record a change that the caller makes."""
+        self.changed = True
+        self._diffs.append({"before_header": subject, "after_header": subject, "before": before, "after": after})
+
+    def write_own_file(self, path: str, text: str) -> bool:
+        """Write a file that belongs to root, and that all can read. Return whether it has changed."""
+        before = read_text(path)
+        if before == text and _has_own_permissions(path):
+            return False
+        self.record(path, before or "", text)
+        if not self.check_mode:
+            write_atomically(path, text.encode("utf-8", "surrogateescape"), _MODE)
+            _set_owner(path, os.geteuid(), os.getegid())
+        return True
+
+    def edit_file(self, path: str, text: str) -> None:
+        """Write a file that may be the user's. It keeps its owner, its mode, and the links that lead to it."""
+        before = read_text(path)
+        if text == (before or ""):
+            return
+        if before is None:
+            self.write_own_file(os.path.realpath(path), text)
+            return
+        self.record(path, before, text)
+        if self.check_mode:
+            return
+        target, status, label = os.path.realpath(path), os.stat(path), None
+        with contextlib.suppress(OSError):
+            label = os.getxattr(target, _SELINUX_LABEL)
+        write_atomically(target, text.encode("utf-8", "surrogateescape"), stat.S_IMODE(status.st_mode))
+        _set_owner(target, status.st_uid, status.st_gid)
+        if label:
+            with contextlib.suppress(OSError):
+                os.setxattr(target, _SELINUX_LABEL, label)
+
+    def remove_file(self, path: str) -> None:
+        """Remove a file, if it exists."""
+        if not os.path.lexists(path):
+            return
+        self.record(path, read_text(path) or "", "")
+        if self.check_mode:
+            return
+        try:
+            os.unlink(path)
+        except OSError as error:
+            raise StateError(f"{path} cannot be removed: {error.strerror}") from None
+
+
+def _has_own_permissions(path: str) -> bool:
+    status = os.stat(path)
+    return (status.st_uid, status.st_gid, stat.S_IMODE(status.st_mode)) == (os.geteuid(), os.getegid(), _MODE)
+
+
+def _set_owner(path: str, user: int, group: int) -> None:
+    try:
+        os.chown(path, user, group)
+    except OSError as error:
+        raise StateError(f"the owner of {path} cannot be set: {error.strerror}") from None
