@@ -14,7 +14,11 @@ from ansible_collections.metal.nodenet.plugins.filter.route_localnet import rout
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_node import MISSING, PrepareOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import AFTER_RULES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.packages import package_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import NEWER_PYTHON, run_on_node, with_interpreter
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import (
+    NEWER_PYTHON,
+    run_on_node,
+    with_interpreter,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.role_task import checked_arguments, shown_result
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import PACKAGE_ACTION, keeping_limit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import evaluate
