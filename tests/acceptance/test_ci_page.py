@@ -71,7 +71,8 @@ def production(new_repository, tmp_path):
     """Yield the repository and the secrets. The plan needs all four: for SSH, the API server and its variables."""
     repository = shutil.copytree(new_repository, tmp_path / "repository")
     shell("for name in host user; do ssh-keygen -q -t ed25519 -N '' -f $name; done", tmp_path)
-    with node() as host, api_server({path: (*kind, []) for path, kind in PATHS.items()}) as api:
+    kinds = {**PATHS, "/api/v1/namespaces/kube-system/configmaps": ("v1", "ConfigMap")}
+    with node() as host, api_server({path: (*kind, []) for path, kind in kinds.items() if "calico" not in path}) as api:
         host.add_interface("eth0", ["192.0.2.11/24"])
         api.put(*cluster(["10.244.1.5"], nodes=["node1"])["items"][:-1])
         write_files(tmp_path, {
