@@ -194,12 +194,12 @@
   new: "if False:"
 - what: The kubelet starts before the rules are restored
   scenario: persistence
-  file: roles/persistence/templates/nodenet-restore.service.j2
+  file: plugins/module_utils/system/unit_texts.py
   old: "Before=kubelet.service"
   new: ""
 - what: Rules are restored before other services load whole tables
   scenario: persistence
-  file: roles/persistence/templates/nodenet-restore.service.j2
+  file: plugins/module_utils/system/unit_texts.py
   old: " netfilter-persistent.service"
   new: ""
 - what: A failed probe does not roll the node back

@@ -27,7 +27,7 @@ PLAYBOOK_VARIABLES = frozenset(f"nodenet_{name}" for name in (
     "probe_tasks", "probes", "recheck_delay", "refuse", "reports", "rollback_run", "saves", "select", "serial",
     "service_cidrs", "slice", "via", "pod_deadline", "pod_image", "pod_namespace", "node_timeout", "ci"))
 #: Variables that the collection sets itself, and that resemble one for users or are there in each task of an audit.
-_INTERNAL = {"nodenet_probe", "persistence_healers", "nodenet_inventory_cluster", "nodenet_results_dir",
+_INTERNAL = {"nodenet_probe", "nodenet_inventory_cluster", "nodenet_results_dir",
              "nodenet_results_only", *(f"{prefix_of(module)}_result" for module in MODULE_ORDER)}
 
 

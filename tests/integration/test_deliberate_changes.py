@@ -212,7 +212,7 @@ def test_heal_finishes_a_restore_that_was_killed_although_the_markers_exist(agen
     assert agent.ok("heal") == ""
 
 
-#: The replies that the module systemd_service needs. molecule/persistence has the real systemd.
+#: The replies that the role persistence needs. molecule/persistence has the real systemd.
 SYSTEMCTL = """case "$1" in
 show) echo LoadState=loaded; echo ActiveState=active; echo UnitFileState=enabled ;;
 is-enabled) echo enabled ;;

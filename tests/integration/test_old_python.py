@@ -110,17 +110,14 @@ def test_prepare_goes_on_with_the_nodes_that_have_a_newer_python(fleet: Fleet) -
     assert "net.ipv4.ip_forward" in (fleet.folder / "sysctl.conf").read_text()
 
 
-def test_cached_facts_do_not_hide_an_old_python(fleet: Fleet) -> None:
-    install(fleet, "node1", RHEL_8, has_newer=True)
-    fleet.write("play.json", [{"hosts": "node1", "gather_facts": False, "tasks": [
-        {"ansible.builtin.include_role": {"name": "metal.nodenet.persistence", "tasks_from": "healer"},
-         "vars": {"persistence_healer": "stopped"}}]}])
-    cache = {"ANSIBLE_CACHE_PLUGIN": "jsonfile", "ANSIBLE_CACHE_PLUGIN_CONNECTION": "facts", "ANSIBLE_PIPELINING": "1"}
-    for _run in ("first", "with cached facts"):
-        done = subprocess.run(["ansible-playbook", "-i", "inventory.yml", "play.json"], cwd=fleet.folder, text=True,
-                              env={**os.environ, **cache}, stdin=subprocess.DEVNULL, capture_output=True, check=False)
-        assert done.returncode == 0, done.stdout + done.stderr
-        assert list((fleet.folder / "facts").iterdir())
+def test_packages_are_installed_with_the_newer_python(fleet: Fleet) -> None:
+    folder = install(fleet, "node1", RHEL_8, has_newer=True)
+    (fleet.folder / "library").mkdir()
+    (fleet.folder / "library/packages.py").write_text(
+        "import sys\nfrom ansible.module_utils.basic import AnsibleModule\n"
+        "AnsibleModule({'name': {'type': 'list'}, 'state': {}}).fail_json(msg='runs with ' + sys.executable)\n")
+    fleet.role("prerequisites", "--limit=node1", prerequisites_packages=["ipset"],
+               ansible_package_use="ansible.legacy.packages").failed(f"runs with {folder / NEWER}")
 
 
 def test_a_delegated_task_uses_the_newer_python_of_its_node(fleet: Fleet) -> None:
@@ -137,5 +134,5 @@ def test_follow_is_removed_from_a_node_with_an_old_python(fleet: Fleet) -> None:
     credentials.mkdir(parents=True)
     fleet.write("play.json", [{"hosts": "node1", "gather_facts": False, "roles": [
         {"role": "metal.nodenet.follow", "follow_state": "absent", "follow_state_dir": str(credentials.parent)}]}])
-    assert fleet.run("play.json").ok().count("rescued") == {"node1": 1}
+    assert fleet.run("play.json").ok().changed()
     assert not credentials.exists()

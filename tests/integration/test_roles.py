@@ -213,7 +213,7 @@ def test_prerequisites_are_removed(fleet: Fleet) -> None:
 
 # ---- node ----
 
-#: A fake systemctl with the replies that the module systemd_service needs. It logs all other commands.
+#: A fake systemctl with the replies that the role persistence needs. It logs all other commands.
 SYSTEMCTL = """case "$1" in
 show) echo LoadState=loaded; echo ActiveState=active; echo UnitFileState=enabled ;;
 is-enabled) echo enabled ;;
@@ -253,6 +253,39 @@ def test_node_removes_rules_before_units_even_if_persistence_is_disabled(
     assert not fleet.state_dir("node-1").exists()
     assert "KUBE-" not in "".join(fleet.nodes["node-1"].saves().values())
     assert not fleet.role("node", **cluster, node_persistence="false", tasks_from="remove").ok().changed()
+
+
+def test_the_role_node_has_one_task_for_each_step_and_tags_select_them(fleet: Fleet) -> None:
+    play = str(fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "roles": ["metal.nodenet.node"]}]))
+    variables = {**DISABLED, "prerequisites_ip_forward": True, "persistence_units": "never",
+                 "kube_nat_services": [service()]}
+
+    def done() -> list[bool]:
+        return [(fleet.folder / "sysctl.conf").exists(), "KUBE-SERVICES" in fleet.nodes["node-1"].save("ipv4"),
+                (fleet.state_dir("node-1") / "agent/nodenet.pyz").exists()]
+
+    fleet.run(play, "--skip-tags=nodenet", **variables).ok()
+    assert done() == [False, False, False]
+    run = fleet.run(play, "--tags=prerequisites", **variables).ok()
+    assert (done(), run.stdout.count("TASK [metal.nodenet.prerequisites")) == ([True, False, False], 2)
+    run = fleet.run(play, "--tags=persistence", **variables).ok()
+    assert (done(), run.stdout.count("TASK [metal.nodenet.persistence")) == ([True, False, True], 1)
+    assert "node-1: no systemd units are installed" in run.flat
+    fleet.run(play, "--tags=nodenet", **variables).ok()
+    assert done() == [True, True, True]
+
+
+def test_prerequisites_and_persistence_each_call_an_unchanged_node_once(fleet: Fleet) -> None:
+    shell, log = fleet.folder / "sh", fleet.folder / "commands"
+    shell.write_text(f'#!/bin/sh\necho call >>{log}\nexec /bin/sh "$@"\n')
+    shell.chmod(0o755)
+    play = str(fleet.write("site.yml", [{"hosts": "nodes", "gather_facts": False, "tasks": [
+        {"ansible.builtin.import_role": {"name": "metal.nodenet.node", "tasks_from": step}}
+        for step in ("prerequisites", "persistence")]}]))
+    variables = {"prerequisites_br_netfilter": False, "persistence_units": "never", "ansible_pipelining": True}
+    assert fleet.run(play, **variables).ok().changed()
+    run = fleet.run(play, **variables, ansible_shell_executable=str(shell)).ok()
+    assert (run.changed(), run.stdout.count("TASK ["), log.read_text().count("call")) == (False, 2, 2)
 
 
 def test_state_absent_installs_neither_prerequisites_nor_units(fleet: Fleet) -> None:

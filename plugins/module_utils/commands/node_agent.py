@@ -76,7 +76,7 @@ def run(options: NodeAgentOptions, warn: Callable[[str], None]) -> dict[str, Any
         return _absent(state_dir, options.check_mode, warn)
     if options.state == "forgotten":
         return _forget(state_dir, options.modules, options.check_mode)
-    changed = not _is_installed(state_dir, options.agent_sha256)
+    changed = not is_installed(state_dir, options.agent_sha256)
     if changed and not options.check_mode:
         with locked(state_dir, "module node_agent"):
             install(state_dir, options.agent, options.agent_sha256)
@@ -133,7 +133,7 @@ def _check_no_guard(state_dir: StateDir) -> None:
     guard.check_no_rollback(state_dir)
 
 
-def _is_installed(state_dir: StateDir, sha256: str) -> bool:
+def is_installed(state_dir: StateDir, sha256: str) -> bool:
     """Return True if the installed agent is the one that was sent."""
     try:
         with open(agent_path(state_dir), "rb") as file:
@@ -145,7 +145,7 @@ def _is_installed(state_dir: StateDir, sha256: str) -> bool:
 def install(state_dir: StateDir, sent: str, sha256: str) -> str:
     """Install the file ``sent``, unless it is installed. Return the path of this version. Needs the lock."""
     path = state_dir.file(AGENT, sha256 + ".pyz")
-    if _is_installed(state_dir, sha256):
+    if is_installed(state_dir, sha256):
         return path
     try:
         with open(sent, "rb") as file:

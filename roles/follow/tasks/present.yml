@@ -2,9 +2,6 @@
 - name: Check options and credentials
   ansible.builtin.import_tasks: check.yml
 
-- name: Detect the service manager
-  ansible.builtin.import_tasks: ../../persistence/tasks/gather_facts.yml
-
 - name: Install the node agent
   metal.nodenet.node_agent:
     state: present
@@ -12,6 +9,11 @@
     nodenet_task_options:
       state_dir: follow_state_dir
   register: follow_new_agent
+
+- name: Use the newer Python that the agent has needed also for the modules of Ansible
+  ansible.builtin.set_fact:
+    ansible_python_interpreter: "{{ follow_new_agent.nodenet_newer_python }}"  # noqa: var-naming[no-role-prefix]
+  when: follow_new_agent.nodenet_newer_python is defined
 
 - name: Create the directory for the configuration
   ansible.builtin.file:

@@ -1,4 +1,9 @@
 ---
+- name: Detect the service manager
+  ansible.builtin.setup:
+    gather_subset: ["!all", "!min", service_mgr]
+  when: ansible_facts.service_mgr is not defined
+
 - name: Check that systemd is running
   ansible.builtin.assert:
     that: ansible_facts.service_mgr == 'systemd'

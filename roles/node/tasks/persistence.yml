@@ -1,6 +1,6 @@
 ---
-- name: Enable restoring after reboots and flushes
-  ansible.builtin.include_role:
+- name: Enable or stop restoring after reboots and flushes
+  ansible.builtin.import_role:
     name: metal.nodenet.persistence
-  vars:
-    persistence_state_dir: "{{ node_state_dir }}"
+    tasks_from: of_node
+    public: false

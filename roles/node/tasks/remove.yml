@@ -8,13 +8,17 @@
   ansible.builtin.import_role:
     name: metal.nodenet.persistence
     tasks_from: healer
+    rolespec_validate: false
     public: false
   vars:
     persistence_healer: stopped
 
 - name: Remove rules and sets
+  tags: [nodenet]
   block:
+    # The variables of an include have precedence over those of the caller.
     - name: Remove rules and sets
+      tags: [kube_nat, calico_nat]
       ansible.builtin.include_tasks: modules.yml
       vars:
         kube_nat_state: absent
@@ -25,24 +29,28 @@
         calico_nat_remember: "{{ node_stored_modules | length > 0 }}"
   rescue:
     - name: Start healing again, because the remaining rules are still in use
-      ansible.builtin.include_role:
+      ansible.builtin.import_role:
         name: metal.nodenet.persistence
         tasks_from: healer
+        rolespec_validate: false
+        public: false
       vars:
         persistence_healer: started
 
     - name: Report why the rules were not removed
       ansible.builtin.fail:
         msg: "{{ ansible_failed_result.msg | default('no message') }}"
+      tags: [kube_nat, calico_nat]
 
 - name: Remove the node agent, its saved data and the units
-  ansible.builtin.include_role:
+  ansible.builtin.import_role:
     name: metal.nodenet.persistence
-  vars:
-    persistence_state: absent
-    persistence_state_dir: "{{ node_state_dir }}"
+    tasks_from: remove_of_node
+    public: false
 
 - name: Remove the sysctl file and the module file
-  ansible.builtin.include_role:
+  ansible.builtin.import_role:
     name: metal.nodenet.prerequisites
     tasks_from: remove
+    rolespec_validate: false
+    public: false

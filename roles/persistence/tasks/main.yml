@@ -1,12 +1,12 @@
 ---
-# The agent is removed before the units: if its removal fails, the node still heals.
-- name: Install the node agent, or remove it with its saved data
-  metal.nodenet.node_agent:
+- name: Install or remove the node agent and its systemd units
+  metal.nodenet.persist_rules:
     state: "{{ persistence_state }}"
-  vars:
-    nodenet_task_options:
-      state_dir: persistence_state_dir
-  register: persistence_new_agent
-
-- name: Install or remove the systemd units
-  ansible.builtin.import_tasks: units.yml
+    state_dir: "{{ persistence_state_dir }}"
+    units: "{{ persistence_units }}"
+    unit_dir: "{{ persistence_unit_dir }}"
+    heal: "{{ persistence_heal }}"
+    heal_interval: "{{ persistence_heal_interval }}"
+    timeout: "{{ persistence_timeout }}"
+    python: "{{ persistence_python }}"
+  tags: [nodenet, persistence]

@@ -1,0 +1,146 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The module ``persist_rules``: manage the node agent together with the systemd units that run it."""
+
+from __future__ import annotations
+
+import os
+import shutil
+import sys
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
+from ansible_collections.metal.nodenet.plugins.module_utils.commands import node_agent
+from ansible_collections.metal.nodenet.plugins.module_utils.option_table import option
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import FOLLOW
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.module_utils.system.changes import SystemChanges
+from ansible_collections.metal.nodenet.plugins.module_utils.system.unit_texts import (
+    FOLLOW_SERVICE,
+    HEAL_SERVICE,
+    HEAL_TIMER,
+    RESTORE,
+    UNIT_TEXTS,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.system.units import SystemdUnits, service_manager
+
+#: The key of a result that asks the action plugin to send the agent. The module has then changed nothing.
+NEEDS_AGENT = "needs_agent"
+#: The timer comes first: it could start its service again.
+_HEALING = (HEAL_TIMER, HEAL_SERVICE)
+
+
+@dataclass(frozen=True)
+class PersistOptions(node_agent.AgentOptions):
+    """The options of the module ``persist_rules``."""
+
+    state: str = option("str", "present",
+                        choices=["present", "absent", "forgotten", "stopped", "started", "without_follow"])
+    modules: Sequence[str] = option("list", list(MODULE_ORDER), elements="str", choices=list(MODULE_ORDER))
+    only_units: bool = option("bool", False)
+    units: str = option("str", "auto", choices=["auto", "always", "never"])
+    unit_dir: str = option("path", "/etc/systemd/system")
+    heal: bool = option("bool", True)
+    heal_interval: int = option("int", 30)
+    timeout: int = option("int", 600)
+    python: str = option("str", "")
+
+
+def run(options: PersistOptions, with_diff: bool, warn: Callable[[str], None]) -> dict[str, Any]:
+    """Run the module ``persist_rules`` and return its result. Raises ``NetfilterError``."""
+    changes = SystemChanges(options.check_mode)
+    has_units = options.units == "always" or (options.units == "auto" and service_manager() == "systemd")
+    units = SystemdUnits(options.unit_dir, changes) if has_units else None
+    if options.state == "present":
+        if _must_be_sent(options):
+            return {"changed": False, NEEDS_AGENT: True}
+        _install(options, units, changes, warn)
+    elif options.state == "absent":
+        # The agent is removed before the units: if its removal fails, the node still heals.
+        _change_agent(options, changes, warn)
+        if units:
+            units.remove([FOLLOW_SERVICE, *_HEALING, RESTORE])
+    elif options.state == "forgotten":
+        _forget(options, units, changes, warn)
+    elif options.state == "without_follow":
+        SystemdUnits(options.unit_dir, changes).remove([FOLLOW_SERVICE])
+        _remove_credentials(os.path.join(options.state_dir, FOLLOW), changes)
+    elif units and options.state == "stopped":
+        for name in units.installed([*_HEALING, FOLLOW_SERVICE]):
+            units.stop(name)
+    elif units:
+        for name in units.installed([HEAL_TIMER, FOLLOW_SERVICE]):
+            units.start(name)
+    return changes.result(with_diff)
+
+
+def _must_be_sent(options: PersistOptions) -> bool:
+    if options.only_units or options.check_mode or options.agent:
+        return False
+    return not node_agent.is_installed(options.directory, options.agent_sha256)
+
+
+def _change_agent(options: PersistOptions, changes: SystemChanges, warn: Callable[[str], None]) -> dict[str, Any]:
+    """Return the result of the module ``node_agent`` for the same state."""
+    if options.only_units:
+        return {}
+    result = node_agent.run(node_agent.NodeAgentOptions.from_params(options.to_params(), options.check_mode), warn)
+    changes.changed |= result["changed"]
+    return result
+
+
+def _install(options: PersistOptions, units: SystemdUnits | None, changes: SystemChanges,
+             warn: Callable[[str], None]) -> None:
+    _change_agent(options, changes, warn)
+    agent = f"{options.state_dir}/agent/nodenet.pyz"
+    command = f"{options.python or sys.executable} {agent} --state-dir {options.state_dir}"
+    if units is None:
+        changes.notes.append(
+            f"no systemd units are installed (service manager: {service_manager()}, persistence_units: "
+            f'{options.units}). Run this command at boot, before the kubelet starts: "{command} restore"; and this '
+            f'one every {options.heal_interval} seconds, or manually after a flush: "{command} heal"')
+        return
+    values = {"agent": agent, "command": command, "interval": options.heal_interval, "timeout": options.timeout}
+    names = [RESTORE, *_HEALING] if options.heal else [RESTORE]
+    written = {name for name in names if units.write(name, UNIT_TEXTS[name].format(**values))}
+    if written:
+        units.change("daemon-reload")
+    units.enable(RESTORE)
+    if not options.heal:
+        units.remove(_HEALING)
+        return
+    units.enable(HEAL_TIMER)
+    if written.intersection(_HEALING):
+        units.change("restart", HEAL_TIMER)
+    else:
+        units.start(HEAL_TIMER)
+
+
+def _forget(options: PersistOptions, units: SystemdUnits | None, changes: SystemChanges,
+            warn: Callable[[str], None]) -> None:
+    """Delete last-applied configurations. The units stay as long as the node has one, and the agent for a rollback."""
+    result = _change_agent(options, changes, warn)
+    if not options.modules or not result:
+        return
+    if result["remaining"]:
+        reason = result["kept_because"] or "this run does not manage these modules, or stores their configuration"
+        changes.notes.append("node_persistence is false, but the node keeps the last-applied configurations of "
+                             f"{', '.join(result['remaining'])} and the units that restore them, because {reason}.")
+    elif units and result["installed"]:
+        units.remove([*_HEALING, RESTORE])
+
+
+def _remove_credentials(folder: str, changes: SystemChanges) -> None:
+    if not os.path.isdir(folder) or os.path.islink(folder):
+        changes.remove_file(folder)
+        return
+    changes.record(folder, "directory\n", "")
+    if changes.check_mode:
+        return
+    try:
+        shutil.rmtree(folder)
+    except OSError as error:
+        raise StateError(f"{folder} cannot be removed: {error}") from None

@@ -1,0 +1,106 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Installs, starts, stops and removes systemd units."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Sequence
+
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import ToolError, ToolTimeoutError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool, run_tool
+from ansible_collections.metal.nodenet.plugins.module_utils.system.changes import SystemChanges, read_text
+
+#: systemctl is ended after 20 idle seconds, but systemd gives a service 90 to start or stop. A new call waits for the
+#: same job.
+_CALLS = 6
+_RUNNING = ("active", "activating", "reloading")
+
+
+def service_manager() -> str:
+    """Return the name of the program that manages the services of this node."""
+    first_process = (read_text("/proc/1/comm") or "init").strip()
+    # Any manager can have these names.
+    if (first_process == "init" or first_process.endswith("sh")) and os.path.isdir("/run/systemd/system"):
+        return "systemd"
+    return first_process
+
+
+class SystemdUnits:
+    """The units in one directory. The methods do only what is needed, and raise ``NetfilterError``."""
+
+    def __init__(self, directory: str, changes: SystemChanges) -> None:
+        self._directory, self._changes = directory, changes
+
+    def installed(self, names: Sequence[str]) -> list[str]:
+        """Return those of these units that have a file."""
+        return [name for name in names if os.path.lexists(self._path(name))]
+
+    def write(self, name: str, text: str) -> bool:
+        """Write the file of a unit, and return whether it has changed."""
+        return self._changes.write_own_file(self._path(name), text)
+
+    def enable(self, name: str) -> None:
+        """Let a unit start at boot."""
+        if not _is_enabled(name):
+            self.change("enable", name)
+
+    def start(self, name: str) -> None:
+        """Start a unit."""
+        if _active_state(name) not in _RUNNING:
+            self.change("start", name)
+
+    def stop(self, name: str) -> None:
+        """Stop a unit, and wait until it has ended."""
+        if _active_state(name) in (*_RUNNING, "deactivating"):
+            self.change("stop", name)
+
+    def remove(self, names: Sequence[str]) -> None:
+        """Stop, disable and delete those of these units that are installed."""
+        installed = self.installed(names)
+        if not installed:
+            return
+        for name in installed:
+            self.stop(name)
+            if _is_enabled(name):
+                self.change("disable", name)
+        # Healing fails if the agent is removed while it runs. systemd lists a failed unit even without its file.
+        self.change("reset-failed", "nodenet-*")
+        for name in installed:
+            self._changes.remove_file(self._path(name))
+        self.change("daemon-reload")
+
+    def change(self, *arguments: str) -> None:
+        """Run a command of systemctl that changes something."""
+        self._changes.changed = True
+        if self._changes.check_mode:
+            return
+        for _call in range(_CALLS - 1):
+            with contextlib.suppress(ToolTimeoutError):
+                _systemctl(*arguments)
+                return
+        _systemctl(*arguments)
+
+    def _path(self, name: str) -> str:
+        return os.path.join(self._directory, name)
+
+
+def _is_enabled(name: str) -> bool:
+    try:
+        return _systemctl("is-enabled", name).strip() == "enabled"
+    except ToolError as error:
+        # The exit code is the answer, unless the command has not run or not ended.
+        if error.rc is None:
+            raise
+        return False
+
+
+def _active_state(name: str) -> str:
+    lines = _systemctl("show", "--property=ActiveState", name).splitlines()
+    return next((line.partition("=")[2] for line in lines if line.startswith("ActiveState=")), "")
+
+
+def _systemctl(*arguments: str) -> str:
+    return run_tool([find_tool("systemctl") or "systemctl", *arguments]).stdout

@@ -1,0 +1,15 @@
+---
+# For the role node.
+- name: Enable or stop restoring after reboots and flushes
+  metal.nodenet.persist_rules:
+    state: "{{ persistence_state if node_persistence | bool else 'forgotten' }}"
+    modules: "{{ node_unstored_modules }}"
+    state_dir: "{{ node_state_dir }}"
+    units: "{{ persistence_units }}"
+    unit_dir: "{{ persistence_unit_dir }}"
+    heal: "{{ persistence_heal }}"
+    heal_interval: "{{ persistence_heal_interval }}"
+    timeout: "{{ persistence_timeout }}"
+    python: "{{ persistence_python }}"
+  when: node_state == 'present' or not node_persistence | bool
+  tags: [nodenet, persistence]
