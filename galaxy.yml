@@ -19,7 +19,6 @@ tags:
 # A reserved domain, because the project is not published yet.
 repository: https://nodenet.example/metal.nodenet
 dependencies:
-  ansible.posix: ">=2.0.0"
   kubernetes.core: ">=6.0.0"
 # Files that users of the collection do not need. These are fnmatch patterns for the path in the repository, so "*.gz"
 # matches in all directories.

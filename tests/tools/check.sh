@@ -62,16 +62,13 @@ slow_checks() {
 
 # Build the collection, and install it with its dependencies, but without this checkout, into $work/user.
 install_collection() {
-    local name
     ansible-galaxy collection build --output-path "$work" .
     if tar -tzf "$work"/*.tar.gz | grep -E '^(\.git|\.ci|\.venv)(/|$)|__pycache__'; then
         echo 'The collection must not contain these files. Add them to build_ignore in galaxy.yml.' >&2
         exit 1
     fi
-    for name in ansible.posix kubernetes.core; do
-        mkdir -p "$work/user/ansible_collections/${name%.*}"
-        cp -a "$VENV/collections/ansible_collections/${name/.//}" "$work/user/ansible_collections/${name%.*}"
-    done
+    mkdir -p "$work/user/ansible_collections/kubernetes"
+    cp -a "$VENV/collections/ansible_collections/kubernetes/core" "$work/user/ansible_collections/kubernetes"
     as_user ansible-galaxy collection install --offline -p "$work/user" "$work"/metal-nodenet-*.tar.gz
     as_user ansible-galaxy collection verify --offline metal.nodenet
 }
