@@ -18,7 +18,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import write_atomically
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import try_to_lock, write_atomically
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import RUNTIME_RECORD
 
@@ -78,19 +78,11 @@ def one_at_a_time(name: str, seconds: float) -> Iterator[None]:
             os.makedirs(_FOLDER, mode=0o700, exist_ok=True)
             handle = os.open(_path(f"lock-{name}"), os.O_RDONLY | os.O_CREAT, 0o600)
             stack.callback(os.close, handle)
-            while not _try_lock(handle):
+            while not try_to_lock(handle):
                 if time.monotonic() >= deadline:
                     raise StateError(f"another run of {name} has not ended within {seconds:g} seconds. Try again.")
                 time.sleep(_RETRY_SECONDS)
         yield
-
-
-def _try_lock(handle: int) -> bool:
-    try:
-        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except BlockingIOError:
-        return False
-    return True
 
 
 def is_running(name: str) -> bool:
@@ -112,8 +104,8 @@ def _lock(handle: int, name: str) -> None:
     """Take the exclusive lock. Wait for shared locks, which only :func:`is_running` takes, for a moment."""
     for _attempt in range(_LOCK_ATTEMPTS):
         with contextlib.suppress(OSError):
-            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-            return
+            if try_to_lock(handle):
+                return
         if is_running(name):
             raise StateError(f"{name} is already running in this network namespace")
         time.sleep(_RETRY_SECONDS)

@@ -9,6 +9,7 @@ Each file is replaced atomically. A damaged file is an error, and never repaired
 from __future__ import annotations
 
 import contextlib
+import fcntl
 import json
 import os
 import tempfile
@@ -179,6 +180,15 @@ def write_atomically(path: str, data: bytes, mode: int = 0o600) -> None:
             with contextlib.suppress(OSError):
                 os.unlink(temporary)
         raise StateError(f"{path} cannot be written: {error.strerror}") from None
+
+
+def try_to_lock(handle: int) -> bool:
+    """Lock an open file exclusively. Return False if another process holds it. Raises ``OSError``."""
+    try:
+        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+    except BlockingIOError:
+        return False
+    return True
 
 
 def _format_of(folder: str, name: str) -> Format:

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import os
 import time
 from collections.abc import Callable, Iterator
@@ -14,7 +13,7 @@ from enum import IntEnum
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import process
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process_tree import open_files
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import LOCK, StateDir
+from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import LOCK, StateDir, try_to_lock
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
 
 #: Seconds to wait for another program. The first run with a very large cluster takes long.
@@ -112,7 +111,7 @@ def _acquire(state_dir: StateDir, wait: float, while_waiting: Callable[[], None]
             raise StateError(f"{path} cannot be opened: {error.strerror}") from None
         try:
             os.lseek(handle, Purpose.OTHER, os.SEEK_SET)
-            while not _try_to_lock(handle):
+            while not try_to_lock(handle):
                 if time.monotonic() >= deadline:
                     raise LockedError(f"{holder_name(state_dir)} has held {path} for more than {wait:g} seconds. "
                                       "Try again.")
@@ -120,6 +119,9 @@ def _acquire(state_dir: StateDir, wait: float, while_waiting: Callable[[], None]
                 time.sleep(_RETRY_SECONDS)
             if _is_same_file(path, handle):
                 return handle
+        except OSError as error:
+            os.close(handle)
+            raise StateError(f"{path} cannot be locked: {error.strerror}") from None
         except BaseException:
             os.close(handle)
             raise
@@ -132,11 +134,3 @@ def _is_same_file(path: str, handle: int) -> bool:
         return os.path.samestat(os.stat(path), os.fstat(handle))
     except OSError:
         return False
-
-
-def _try_to_lock(handle: int) -> bool:
-    try:
-        fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError:
-        return False
-    return True

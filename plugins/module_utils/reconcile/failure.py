@@ -73,3 +73,9 @@ def _undo_all(error: NetfilterError, applied: Sequence[Undo]) -> ReconcileError:
             str(error), f"These changes were undone: {', '.join(tables)}", "The node has its old rules",
             *dict.fromkeys(notes)]), details)
     return ReconcileError(f"{error}. Nothing was written", details)
+
+
+def changed_since_check(option: str, label: str, names: Sequence[str]) -> str:
+    """Return the error for a run that would have to write more than the plan that ``option`` has checked."""
+    return (f"{option}: another program has changed {label} since the plan was checked: {', '.join(names[:5])}. Plan "
+            "again and review the difference")

@@ -52,6 +52,13 @@ class RunOptions(OptionTable):
         return self.state in _COMPUTING
 
     @property
+    def plan_check(self) -> str:
+        """The option that has checked the plan, so that the run may write nothing else; empty if there is none."""
+        if self.expect_plan is not None:
+            return "expect_plan"
+        return "refuse" if self.refuse else ""
+
+    @property
     def is_audit(self) -> bool:
         """True if this run only compares. Other runs in check mode predict what a run that writes will do."""
         return self.check_mode and self.state == "present" and not (self.takeover or self.remember or self.saves)

@@ -13,7 +13,11 @@ import time
 from collections.abc import Iterable, Sequence
 
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import SaveFormatError, ToolError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
+    SaveFormatError,
+    ToolError,
+    ToolTimeoutError,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool, run_tool
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
 
@@ -54,6 +58,8 @@ class Ipset:
             return {}
         try:
             return parse_save(self._run(["save"]))
+        except ToolTimeoutError:
+            raise
         except (ToolError, SaveFormatError):
             # A set has a type that the command does not know.
             return {name: self._read_set(name) for name in self._run(["list", "-name"]).split()}
@@ -70,6 +76,8 @@ class Ipset:
         """Execute commands in order. The first error stops it, and earlier changes stay. Raises ``ToolError``."""
         try:
             self._run(["restore"], text)
+        except ToolTimeoutError:
+            raise
         except ToolError as error:
             raise _with_failed_line(error, text) from None
 

@@ -8,7 +8,7 @@ Sets are created before the rules that refer to them, and destroyed after these 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from functools import partial
 
@@ -48,7 +48,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.in
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import same_chain
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Summarized
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo, changed_since_check
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import FamilyState, PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
 
@@ -63,11 +63,11 @@ READ_BACK = {NFT: 16}
 
 
 def apply_all(changes: Sequence[PlannedChange], verify: bool, timer: PhaseTimer, summarize: Callable[[], Summarized],
-              only_as_planned: bool, warnings: list[Message],
+              plan_check: str, warnings: list[Message],
               undos: list[Undo]) -> tuple[Summarized, list[Dump | None]]:
     """Write the plans of all families. Raises ``NetfilterError`` if one fails.
 
-    ``only_as_planned``: fail if the node changed since it was read, instead of planning again. ``warnings`` receives
+    ``plan_check``: the option that forbids to write more than the plans, if there is one. ``warnings`` receives
     what other programs changed meanwhile, and ``undos`` how to undo what was written. Returns the result of
     ``summarize``, which runs while the tools write, and for each change the new rules, if all of them were read.
     """
@@ -83,7 +83,7 @@ def apply_all(changes: Sequence[PlannedChange], verify: bool, timer: PhaseTimer,
                 undos.append(_undo_of(change))
                 _write_sets(change.state, change.sets, frozenset(change.state.sets))
             for change, prepared in zip(changes, inputs):
-                _write_planned_rules(change, prepared, undos, only_as_planned)
+                _write_planned_rules(change, prepared, undos, plan_check)
         with timer.phase("verify"):
             dumps = [_verify(change, save, warnings) for change, save in zip(changes, expected)]
         with timer.phase("apply"):
@@ -117,8 +117,7 @@ def _write_rules(state: FamilyState, inputs: Sequence[str]) -> None:
         state.current.tool.restore(one)
 
 
-def _write_planned_rules(change: PlannedChange, inputs: Sequence[str], undos: list[Undo],
-                         only_as_planned: bool) -> None:
+def _write_planned_rules(change: PlannedChange, inputs: Sequence[str], undos: list[Undo], plan_check: str) -> None:
     """Write the rules of one family.
 
     If the tool rejects them, read the node again. If the rules changed since the plan was made, plan and write again.
@@ -132,12 +131,31 @@ def _write_planned_rules(change: PlannedChange, inputs: Sequence[str], undos: li
         now = state.current.tool.save(tuple(state.desired.tables)).tables
         fresh = PlannedChange(state, plan_family(now, state.desired), ())
         unchanged = restore_inputs(fresh.plan) == restore_inputs(change.plan)
-        is_repeatable = error.rc in (3, 4) if unchanged else not only_as_planned
-        # If this run has ended the tool, its own earlier inputs are what has changed.
-        if not (is_repeatable or isinstance(error, BusyError)):
+        is_passing = error.rc in (3, 4) or isinstance(error, BusyError)
+        if unchanged and not is_passing:
             raise
+        if plan_check and (unplanned := _unplanned_chains(fresh.plan, change.plan)):
+            message = f"{changed_since_check(plan_check, state.current.label, unplanned)}. The write had ended: {error}"
+            raise ToolError(message, error.argv, error.rc, error.stderr, error.table, error.line,
+                            error.excerpt) from None
         undos.append(_undo_of(fresh))
         _write_rules(state, _restore_inputs(state, fresh.plan))
+
+
+def _unplanned_chains(fresh: FamilyPlan, first: FamilyPlan) -> list[str]:
+    """Return the chains in which a new plan does more than what is left of the first one."""
+    planned = set(_steps(first))
+    return sorted({f"{table} {chain}" for table, chain, *_step in set(_steps(fresh)) - planned})
+
+
+def _steps(plan: FamilyPlan) -> Iterator[tuple[str, ...]]:
+    """Yield table, chain and kind of each change. Foreign rules, and so the positions of ours, may differ."""
+    for table in plan.tables:
+        yield from ((table.table, write.chain.name, "write") for write in table.writes)
+        yield from ((table.table, name, "remove") for name in table.removals)
+        for edit in table.edits:
+            yield from ((table.table, edit.parent, "delete", rule) for rule in edit.deleted)
+            yield from ((table.table, edit.parent, "insert", rule) for _position, rule in edit.insertions())
 
 
 def _expected_save(change: PlannedChange, background: Executor) -> Future[ExpectedSave] | None:

@@ -149,8 +149,7 @@ class IptablesPlan:
         # An audit writes nothing. See agent/imports.py.
         from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import apply_all
         result, dumps = apply_all(written, self._options.verify, self._timer, summarize,
-                                  only_as_planned=self._options.expect_plan is not None, warnings=self._warnings,
-                                  undos=undos)
+                                  plan_check=self._options.plan_check, warnings=self._warnings, undos=undos)
         rules = [one.state.current for one in self.changes if not one]
         rules += [one.state.current._replace(dump=dump) for one, dump in zip(written, dumps) if dump is not None]
         self.rules = rules if len(rules) == len(self.changes) else None

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from contextlib import suppress
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
@@ -18,6 +18,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.l
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan, plan_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.script import delete_chains, scripts
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import changed_since_check
 
 #: nft needs seconds to read a table with more chains.
 _LARGE = 1000
@@ -52,12 +53,18 @@ class TableTool:
         """Return what changes the table from one state to another."""
         return plan_table(current, desired, self._may_stay)
 
-    def write(self, plan: TablePlan) -> None:
-        """Carry out a plan. One transaction makes it effective."""
+    def write(self, plan: TablePlan, plan_check: str = "") -> None:
+        """Carry out a plan. One transaction makes it effective.
+
+        ``plan_check``: the option that forbids to write more than this plan, if there is one.
+        """
         try:
             self._run(plan)
         except BusyError:
-            self._run(self.plan(self.read(), plan.after))
+            fresh = self.plan(self.read(), plan.after)
+            if plan_check and (unplanned := sorted({name for name, *_step in set(_steps(fresh)) - set(_steps(plan))})):
+                raise NetfilterError(changed_since_check(plan_check, self.label, unplanned)) from None
+            self._run(fresh)
 
     def _run(self, plan: TablePlan) -> None:
         for text in scripts(plan, NFT_FAMILIES[self.family], self.name, self._may_stay):
@@ -103,3 +110,15 @@ class TableTool:
         unused = [name for name in plan.before.chains if name not in plan.after.chains and self._may_stay(name)]
         with suppress(NetfilterError):
             self._nft.run(delete_chains(unused, NFT_FAMILIES[self.family], self.name))
+
+
+def _steps(plan: TablePlan) -> Iterator[tuple[str, ...]]:
+    """Yield name and kind of each change. What is left of a plan that is partly written has no others."""
+    if plan.changes_flags:
+        yield "the flag dormant", "flag"
+    for chain in plan.chains:
+        yield chain.name, "chain"
+    for change in plan.sets:
+        yield change.name, "set"
+        yield from ((change.name, "remove", key) for key in change.removed)
+        yield from ((change.name, "add", key) for key in change.added)

@@ -145,7 +145,7 @@ class NftablesPlan:
         with self._timer.phase("apply"):
             for tool, plan in plans:
                 undos.append(Undo(tool.label, partial(tool.restore, plan.before)))
-                tool.write(plan)
+                tool.write(plan, self._options.plan_check)
         if self._options.verify:
             with self._timer.phase("verify"):
                 for tool, plan in plans:

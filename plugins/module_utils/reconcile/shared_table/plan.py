@@ -134,9 +134,10 @@ class SharedTablePlan:
         tool, options, timer = self._tool, self._context.options, self._context.timer
 
         def before_write(plans: Plans) -> None:
-            if options.expect_plan is not None and plans is not self.parts and _hash(plans) != _hash(self.parts):
-                raise NetfilterError(f"expect_plan: another program has changed table {tool.name} since the plan was "
-                                     "made. Plan again and review the difference")
+            is_new = plans is not self.parts and any(plans.values())
+            if options.plan_check and is_new and _hash(plans) != _hash(self.parts):
+                raise NetfilterError(f"{options.plan_check}: another program has changed table {tool.name} since the "
+                                     "plan was made. Plan again and review the difference")
             undos.append(Undo(", ".join(tool.label(family) for family, plan in plans.items() if plan),
                               partial(tool.undo, plans)))
 
