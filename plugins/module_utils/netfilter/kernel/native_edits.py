@@ -14,11 +14,8 @@ from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
-    RULE_CHAIN,
-    RULE_HANDLE,
-    RuleHandle,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import RuleHandle
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import rules_by_handle
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
@@ -27,8 +24,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.net
     name_attribute,
     table_request,
 )
-
-_DELETE_RULE = 0xA08
 
 
 class SplitInput(NamedTuple):
@@ -60,8 +55,8 @@ def delete_rules(family: str, handles: Sequence[RuleHandle]) -> None:
     for table, chain, number in handles:
         try:
             with Netlink(NETLINK_NETFILTER) as link:
-                link.transaction([(_DELETE_RULE, 0, table_request(family, table) + name_attribute(RULE_CHAIN, chain)
-                                   + attribute(RULE_HANDLE, number.to_bytes(8, "big")))])
+                rule = name_attribute(nf.RULE_CHAIN, chain) + attribute(nf.RULE_HANDLE, number.to_bytes(8, "big"))
+                link.transaction([(nf.DELETE_RULE, 0, table_request(family, table) + rule)])
         except OSError as error:
             if error.errno != errno.ENOENT:
                 raise NetfilterError(f"{family} table {table}: a jump in chain {chain} cannot be deleted: "

@@ -11,14 +11,23 @@ leads to. ``iptables-restore`` rejects a placeholder.
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable
 from typing import NamedTuple
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     attributes,
     name_attribute,
     table_objects,
     text_of,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
+    Expressions,
+    expressions_of,
+    has_expression,
+    number_of,
+    read_rules,
+    value_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 
@@ -28,15 +37,10 @@ BUILT_IN = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
 #: Finds the end of a placeholder. Conditions that are known can precede it.
 is_placeholder = re.compile(r"-m nft (?:--chains \S+ )?--handle \d+ -j \S+$").search
 
-# Constants of linux/netfilter/nf_tables.h.
-_GET_CHAIN, _GET_RULE, _GET_SET = 0xA04, 0xA07, 0xA0A
-_CHAIN_NAME, _CHAIN_HOOK, _CHAIN_POLICY, _CHAIN_TYPE = 3, 4, 5, 7
-_HOOK_NUMBER, _HOOK_PRIORITY = 1, 2
 #: Type and priority of the built-in chains, by table, or by table and chain. The hook is the position in ``BUILT_IN``.
 _BASE_CHAINS = {"raw": ("filter", -300), "mangle": ("filter", -150), "mangle OUTPUT": ("route", -150),
                 "nat": ("nat", -100), "nat INPUT": ("nat", 100), "nat POSTROUTING": ("nat", 100),
                 "filter": ("filter", 0), "security": ("filter", 150)}
-RULE_CHAIN, RULE_HANDLE, _RULE_EXPRESSIONS = 2, 3, 4
 #: What iptables compares without an extension, by key of ``meta``.
 _META = {3: "mark", 6: "iifname", 7: "oifname", 16: "protocol"}
 #: The same for ``payload``: name and size by header and offset.
@@ -49,9 +53,6 @@ _like_iptables = re.compile(r"(?!.*(load:\w+) .*\1 )(?:load:\w+ (?:bitwise )?(?:
                             r"counter (?:immediate (?:nftrace )?|log )?").fullmatch
 #: Older versions do not print ports and marks that are compared without an extension.
 _PRINTS_PORTS = (1, 8, 9)
-
-#: Name and attributes of each expression of a rule.
-Expressions = Sequence[tuple[str, dict[int, bytes]]]
 
 
 class RuleHandle(NamedTuple):
@@ -69,29 +70,24 @@ def has_placeholder(rules: Iterable[str]) -> bool:
 
 def chain_policies(family: str, table: str) -> dict[str, str]:
     """Return the chains of a table with their policies, ``-`` for none. Raises ``NetfilterError``."""
-    return {text_of(chain[_CHAIN_NAME]): _policy(chain) for chain in table_objects(family, table, _GET_CHAIN)}
+    return {text_of(chain[nf.CHAIN_NAME]): _policy(chain) for chain in table_objects(family, table, nf.GET_CHAIN)}
 
 
 def has_native_base_chain(family: str, table: str) -> bool:
     """Return whether a table has a base chain that iptables would not create. Raises ``NetfilterError``."""
-    for chain in table_objects(family, table, _GET_CHAIN):
-        if _CHAIN_HOOK in chain:
-            name, hook = text_of(chain[_CHAIN_NAME]), dict(attributes(chain[_CHAIN_HOOK]))
-            kind = text_of(chain[_CHAIN_TYPE]), int.from_bytes(hook[_HOOK_PRIORITY], "big", signed=True)
-            if name not in BUILT_IN or BUILT_IN.index(name) != number_of(hook, _HOOK_NUMBER) or (
+    for chain in table_objects(family, table, nf.GET_CHAIN):
+        if nf.CHAIN_HOOK in chain:
+            name, hook = text_of(chain[nf.CHAIN_NAME]), dict(attributes(chain[nf.CHAIN_HOOK]))
+            kind = text_of(chain[nf.CHAIN_TYPE]), int.from_bytes(hook[nf.HOOK_PRIORITY], "big", signed=True)
+            if name not in BUILT_IN or BUILT_IN.index(name) != number_of(hook, nf.HOOK_NUMBER) or (
                     kind != _BASE_CHAINS.get(f"{table} {name}", _BASE_CHAINS.get(table))):
                 return True
     return False
 
 
-def read_rules(family: str, table: str, chain: str) -> list[dict[int, bytes]]:
-    """Return the attributes of each rule in a chain. Raises ``NetfilterError``."""
-    return table_objects(family, table, _GET_RULE, name_attribute(RULE_CHAIN, chain))
-
-
 def has_chain(family: str, table: str, chain: str) -> bool:
     """Return whether a chain exists. Raises ``NetfilterError``."""
-    return bool(table_objects(family, table, _GET_CHAIN, name_attribute(_CHAIN_NAME, chain), is_single=True))
+    return bool(table_objects(family, table, nf.GET_CHAIN, name_attribute(nf.CHAIN_NAME, chain), is_single=True))
 
 
 def native_chains(family: str, table: str, listing: str, version: tuple[int, ...]) -> list[str]:
@@ -100,7 +96,7 @@ def native_chains(family: str, table: str, listing: str, version: tuple[int, ...
     The chains of Kubernetes and Calico are too many to read them twice, and an added rule is a difference whatever its
     text is. They are read only if the table has a set, because a rule with a set can look like the right one.
     """
-    skipped = "" if table_objects(family, table, _GET_SET) else f"(?!{'|'.join(CHAIN_PREFIXES)})"
+    skipped = "" if table_objects(family, table, nf.GET_SET) else f"(?!{'|'.join(CHAIN_PREFIXES)})"
     return [chain for chain in re.findall(rf"\n:{skipped}(\S+) ", listing)
             if has_native_rule(family, table, chain, version)]
 
@@ -108,7 +104,7 @@ def native_chains(family: str, table: str, listing: str, version: tuple[int, ...
 def has_native_rule(family: str, table: str, chain: str, version: tuple[int, ...]) -> bool:
     """Return whether a chain has a native rule. In one of Kubernetes or Calico, only a rule with a set counts."""
     return any(is_native(family, expressions_of(rule), version) for rule in read_rules(family, table, chain)
-               if not chain.startswith(CHAIN_PREFIXES) or b"lookup\0" in rule.get(_RULE_EXPRESSIONS, b""))
+               if not chain.startswith(CHAIN_PREFIXES) or has_expression(rule, "lookup"))
 
 
 def is_native(family: str, expressions: Expressions, version: tuple[int, ...] = _PRINTS_PORTS) -> bool:
@@ -136,23 +132,7 @@ def kind_of(family: str, name: str, data: dict[int, bytes]) -> str:
     return "?" if is_other.get(name) else name
 
 
-def expressions_of(rule: dict[int, bytes]) -> Expressions:
-    """Return the expressions of a rule."""
-    elements = (dict(attributes(element)) for _kind, element in attributes(rule.get(_RULE_EXPRESSIONS, b"")))
-    return [(text_of(element[1]), dict(attributes(element.get(2, b"")))) for element in elements]
-
-
-def number_of(fields: dict[int, bytes], kind: int) -> int:
-    """Return an attribute as a number; 0 if it is missing."""
-    return int.from_bytes(fields.get(kind, b""), "big")
-
-
-def value_of(fields: dict[int, bytes], kind: int) -> bytes:
-    """Return the constant in an attribute of an expression."""
-    return dict(attributes(fields.get(kind, b""))).get(1, b"")
-
-
 def _policy(chain: dict[int, bytes]) -> str:
-    if _CHAIN_POLICY not in chain or text_of(chain[_CHAIN_NAME]) not in BUILT_IN:
+    if nf.CHAIN_POLICY not in chain or text_of(chain[nf.CHAIN_NAME]) not in BUILT_IN:
         return "-"
-    return "ACCEPT" if any(chain[_CHAIN_POLICY]) else "DROP"
+    return "ACCEPT" if any(chain[nf.CHAIN_POLICY]) else "DROP"

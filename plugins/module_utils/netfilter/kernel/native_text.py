@@ -15,18 +15,13 @@ import struct
 import sys
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
     BUILT_IN,
     CHAIN_PREFIXES,
-    RULE_HANDLE,
-    Expressions,
     RuleHandle,
-    expressions_of,
     is_native,
     kind_of,
-    number_of,
-    read_rules,
-    value_of,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     attribute,
@@ -34,15 +29,20 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.net
     table_objects,
     text_of,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
+    Expressions,
+    expressions_of,
+    number_of,
+    read_rules,
+    value_of,
+    verdict_in,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, chain_lines
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import quote
 
 #: The target of a placeholder whose effect is unknown.
 _UNKNOWN_TARGET = "NFT"
-_RULE_USER_DATA = 7
-_JUMP = -3
-_GET_ELEMENTS, _ELEMENTS_SET, _ELEMENTS, _ELEMENT_DATA = 0xA0D, 2, 3, 2
 _LOOKUP_SET, _LOOKUP_DESTINATION = 1, 3
 _is_plain_name = re.compile(r"[\w-]+").fullmatch
 _VERDICTS = {0: "DROP", 1: "ACCEPT", -5: "RETURN"}
@@ -75,7 +75,7 @@ def _looks_like_our_jump(chain: str, target: str) -> bool:
 
 def rules_by_handle(family: str, table: str, chain: str) -> dict[RuleHandle, str]:
     """Return the rules and placeholders of a chain. Raises ``NetfilterError``."""
-    return {RuleHandle(table, chain, number_of(rule, RULE_HANDLE)): _rule_text(family, table, chain, rule)
+    return {RuleHandle(table, chain, number_of(rule, nf.RULE_HANDLE)): _rule_text(family, table, chain, rule)
             for rule in read_rules(family, table, chain)}
 
 
@@ -107,7 +107,7 @@ def _rule_text(family: str, table: str, chain: str, rule: dict[int, bytes]) -> s
     code, target = _verdict(expressions)
     head: dict[str, str] = {}
     matches: list[str] = []
-    is_complete = _RULE_USER_DATA not in rule
+    is_complete = nf.RULE_USER_DATA not in rule
     for field, text in _conditions(family, expressions if code is None else expressions[:-1]):
         if not text or field in head:
             is_complete = False
@@ -118,23 +118,19 @@ def _rule_text(family: str, table: str, chain: str, rule: dict[int, bytes]) -> s
             matches.append(text)
     known = [*(head[field] for field in _HEAD if field in head), *matches]
     is_bare = not known and not _looks_like_our_jump(chain, target)
-    if is_complete and code == _JUMP and (is_bare or not is_native(family, expressions)):
+    if is_complete and code == nf.JUMP and (is_bare or not is_native(family, expressions)):
         return " ".join([*known, "-j", target])
     if is_complete and code in _VERDICTS and not is_native(family, expressions):
         return " ".join([*known, "-j", _VERDICTS[code]])
-    return placeholder(chain, number_of(rule, RULE_HANDLE), target, known, _mapped_chains(family, table, expressions))
+    mapped = _mapped_chains(family, table, expressions)
+    return placeholder(chain, number_of(rule, nf.RULE_HANDLE), target, known, mapped)
 
 
 def _verdict(expressions: Expressions) -> tuple[int | None, str]:
     """Return the code of the verdict at the end of a rule, and the chain that it names."""
     if not expressions or expressions[-1][0] != "immediate":
         return None, ""
-    return _verdict_in(expressions[-1][1].get(2, b""))
-
-
-def _verdict_in(data: bytes) -> tuple[int | None, str]:
-    verdict = dict(attributes(dict(attributes(data)).get(2, b"")))
-    return (int.from_bytes(verdict[1], "big", signed=True) if verdict else None), text_of(verdict.get(2, b""))
+    return verdict_in(expressions[-1][1].get(2, b""))
 
 
 def _mapped_chains(family: str, table: str, expressions: Expressions) -> Iterator[str]:
@@ -142,9 +138,9 @@ def _mapped_chains(family: str, table: str, expressions: Expressions) -> Iterato
     for name, data in expressions:
         # Register 0 takes the verdict.
         if name == "lookup" and data.get(_LOOKUP_DESTINATION) == bytes(4):
-            for part in table_objects(family, table, _GET_ELEMENTS, attribute(_ELEMENTS_SET, data[_LOOKUP_SET])):
-                for _kind, element in attributes(part.get(_ELEMENTS, b"")):
-                    yield _verdict_in(dict(attributes(element)).get(_ELEMENT_DATA, b""))[1]
+            for part in table_objects(family, table, nf.GET_ELEMENTS, attribute(nf.SET_NAME, data[_LOOKUP_SET])):
+                for _kind, element in attributes(part.get(nf.SET_ELEMENTS, b"")):
+                    yield verdict_in(dict(attributes(element)).get(nf.ELEMENT_DATA, b""))[1]
 
 
 def _conditions(family: str, expressions: Expressions) -> Iterator[tuple[str, str]]:

@@ -14,6 +14,7 @@ from contextlib import suppress
 from typing import TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 
 # Constants of linux/netlink.h.
@@ -35,12 +36,9 @@ _HEADER = struct.Struct("=IHHII")
 _ATTRIBUTE = struct.Struct("=HH")
 #: Removes the two flag bits from the type of an attribute.
 _TYPE_MASK = 0x3FFF
-# Constants of linux/netfilter/nf_tables.h.
-_GET_TABLE, _TABLE_NAME, _TABLE_FLAGS, _DORMANT = 0xA01, 1, 2, 1
-_GET_GENERATION, _GENERATION_ID = 0xA10, 1
-#: The attribute with the handle, by request: for tables, chains, rules, sets and other objects.
-_GET_RULE = 0xA07
-_HANDLE = {_GET_TABLE: 4, 0xA04: 2, _GET_RULE: 3, 0xA0A: 16, 0xA13: 6}
+#: The attribute with the handle, by request.
+_HANDLE = {nf.GET_TABLE: nf.TABLE_HANDLE, nf.GET_CHAIN: nf.CHAIN_HANDLE, nf.GET_RULE: nf.RULE_HANDLE,
+           nf.GET_SET: nf.SET_HANDLE, nf.GET_OBJECT: nf.OBJECT_HANDLE}
 _FAMILY_HEADER = struct.Struct("=BBH")
 #: The address families by their names in nft.
 NFT_FAMILY_NUMBERS = {"inet": 1, "ip": 2, "arp": 3, "netdev": 5, "bridge": 7, "ip6": 10}
@@ -208,7 +206,7 @@ def text_of(value: bytes) -> str:
 
 def table_request(family: str, table: str) -> bytes:
     """Return the beginning of each request about a table of nftables. ``family``: ours or that of nft."""
-    return _FAMILY_HEADER.pack(_FAMILY_NUMBERS[family], 0, 0) + name_attribute(_TABLE_NAME, table)
+    return _FAMILY_HEADER.pack(_FAMILY_NUMBERS[family], 0, 0) + name_attribute(nf.TABLE_NAME, table)
 
 
 def table_objects(family: str, table: str, kind: int, selector: bytes = b"",
@@ -230,7 +228,7 @@ def table_objects(family: str, table: str, kind: int, selector: bytes = b"",
 def _of_table(table: str, messages: Sequence[bytes]) -> list[dict[int, bytes]]:
     # For some kinds, the kernel sends the objects of all tables.
     objects = (dict(attributes(message, _FAMILY_HEADER.size)) for message in messages)
-    return [fields for fields in objects if text_of(fields.get(_TABLE_NAME, b"")) == table]
+    return [fields for fields in objects if text_of(fields.get(nf.TABLE_NAME, b"")) == table]
 
 
 def _list(link: Netlink, table: str, kind: int, request: bytes) -> list[dict[int, bytes]]:
@@ -250,7 +248,7 @@ def _list(link: Netlink, table: str, kind: int, request: bytes) -> list[dict[int
             if list(later) == list(earlier):
                 return list(later.values())
             newest = max(earlier, default=b"")
-            if kind in _HANDLE and kind != _GET_RULE and all(handle > newest for handle in later.keys() - earlier):
+            if kind in _HANDLE and kind != nf.GET_RULE and all(handle > newest for handle in later.keys() - earlier):
                 return list({**earlier, **later}.values())
         earlier = later
     raise _always_changed()
@@ -259,11 +257,11 @@ def _list(link: Netlink, table: str, kind: int, request: bytes) -> list[dict[int
 def nft_generation() -> int:
     """Return a number that increases by one with each transaction of nftables. Raises ``OSError``."""
     with Netlink(NETLINK_NETFILTER) as link:
-        answer = link.request(_GET_GENERATION, bytes(_FAMILY_HEADER.size))[0]
-    return int.from_bytes(dict(attributes(answer, _FAMILY_HEADER.size))[_GENERATION_ID], "big")
+        answer = link.request(nf.GET_GENERATION, bytes(_FAMILY_HEADER.size))[0]
+    return int.from_bytes(dict(attributes(answer, _FAMILY_HEADER.size))[nf.GENERATION_ID], "big")
 
 
 def is_dormant(family: str, table: str) -> bool:
     """Return whether a table exists and is switched off. Raises ``NetfilterError``."""
-    return any(int.from_bytes(fields.get(_TABLE_FLAGS, b""), "big") & _DORMANT
-               for fields in table_objects(family, table, _GET_TABLE, is_single=True))
+    return any(int.from_bytes(fields.get(nf.TABLE_FLAGS, b""), "big") & nf.DORMANT
+               for fields in table_objects(family, table, nf.GET_TABLE, is_single=True))

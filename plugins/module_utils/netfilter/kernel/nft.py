@@ -17,26 +17,22 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
     NetfilterError,
     ToolError,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import contention
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
     NFT_FAMILY_NUMBERS,
     Netlink,
-    attributes,
-    name_attribute,
     table_objects,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
+    fields_of,
+    number_of,
+    read_rules,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
 
-# Constants of linux/netfilter/nf_tables.h.
-_GET_RULE = 0xA07
-_GET_CHAIN, _CHAIN_NAME, _SET_NAME = 0xA04, 3, 2
-_RULE_CHAIN, _RULE_HANDLE = 2, 3
-
-_NFT_GET_TABLE = 0xA01
-_NFTA_TABLE_NAME, _NFTA_TABLE_USE, _NFTA_TABLE_HANDLE = 1, 3, 4
-_NFT_GET_SET, _SET_TABLE, _SET_USER_DATA = 0xA0A, 1, 13
 #: What nft stores with a set: the entries for keys and values, and the kind of a constant expression.
 _TYPE_EXPRESSIONS, _CONSTANT = (3, 4), struct.pack("=I", 4)
 _FAMILY_NAMES = {number: name for name, number in NFT_FAMILY_NUMBERS.items()}
@@ -45,7 +41,7 @@ _UNAVAILABLE = (errno.EPROTONOSUPPORT, errno.EAFNOSUPPORT, errno.EOPNOTSUPP, err
 #: Family and table of each command in a script, and everything in it that can be the name of a chain.
 _table_of_command = re.compile(r"(?m)^(?:\w+ )?(?:table|chain|rule|set|map|element|counter) (ip6?) (\S+)").findall
 _names = re.compile(r'(?<![^\s"])[A-Za-z_][^\s",;{}]*').findall
-_NFGENMSG = bytes(4)
+_NFGENMSG = bytes(nf.FAMILY_HEADER_BYTES)
 _NO_TABLE = "No such file or directory"
 #: The exit code of a program that lacks a library. Its message is the same as for a missing table.
 _NOT_LOADED = 127
@@ -102,25 +98,20 @@ class Nft:
 def has_rules(family: str, table: str, chain: str) -> bool:
     """Return whether a chain exists and has a rule, without running ``nft``, which reads the whole table for that."""
     try:
-        return bool(rule_attributes(family, table, chain))
+        return bool(read_rules(family, table, chain))
     except NetfilterError:
         return False
 
 
-def rule_attributes(family: str, table: str, chain: str) -> list[dict[int, bytes]]:
-    """Return what the kernel has of each rule in a chain. Raises ``NetfilterError``."""
-    return table_objects(family, table, _GET_RULE, name_attribute(_RULE_CHAIN, chain))
-
-
 def chain_attributes(family: str, table: str) -> dict[str, dict[int, bytes]]:
     """Return what the kernel has of each chain in a table, by name. Raises ``NetfilterError``."""
-    return {_text(fields[_CHAIN_NAME]): fields for fields in table_objects(family, table, _GET_CHAIN)}
+    return {_text(fields[nf.CHAIN_NAME]): fields for fields in table_objects(family, table, nf.GET_CHAIN)}
 
 
 def chains_and_sets(family: str, table: str) -> list[str]:
     """Return the names of the chains and sets of a table, without running ``nft``. Raises ``NetfilterError``."""
     return [*chain_attributes(family, table),
-            *(_text(fields[_SET_NAME]) for fields in table_objects(family, table, _NFT_GET_SET))]
+            *(_text(fields[nf.SET_NAME]) for fields in table_objects(family, table, nf.GET_SET))]
 
 
 class TableHandles(NamedTuple):
@@ -135,11 +126,10 @@ class TableHandles(NamedTuple):
 
 def read_handles(family: str, table: str, chains: Iterable[str]) -> TableHandles | None:
     """Return the handles of a table and of the rules in some chains; None if the table does not exist."""
-    rules = {chain: [int.from_bytes(rule[_RULE_HANDLE], "big") for rule in rule_attributes(family, table, chain)]
+    rules = {chain: [number_of(rule, nf.RULE_HANDLE) for rule in read_rules(family, table, chain)]
              for chain in chains}
-    for fields in table_objects(family, table, _NFT_GET_TABLE):
-        handle, objects = (int.from_bytes(fields.get(key, b""), "big") for key in (_NFTA_TABLE_HANDLE, _NFTA_TABLE_USE))
-        return TableHandles(handle, objects, rules)
+    for fields in table_objects(family, table, nf.GET_TABLE):
+        return TableHandles(number_of(fields, nf.TABLE_HANDLE), number_of(fields, nf.TABLE_USE), rules)
     return None
 
 
@@ -150,12 +140,12 @@ def nft_tables() -> list[str]:
     """
     try:
         with Netlink(NETLINK_NETFILTER) as link:
-            messages = link.dump(_NFT_GET_TABLE, _NFGENMSG)
+            messages = link.dump(nf.GET_TABLE, _NFGENMSG)
     except OSError as error:
         if error.errno in _UNAVAILABLE:
             return []
         raise NetfilterError(f"the tables of nftables cannot be listed: {error}") from None
-    return [f"{_FAMILY_NAMES.get(message[0])} {_text(dict(attributes(message, len(_NFGENMSG)))[_NFTA_TABLE_NAME])}"
+    return [f"{_FAMILY_NAMES.get(message[0])} {_text(fields_of(message)[nf.TABLE_NAME])}"
             for message in messages]
 
 
@@ -171,12 +161,12 @@ def tables_of_newer_nft() -> list[str]:
     try:
         with Netlink(NETLINK_NETFILTER) as link:
             # A list of thousands of sets is never consistent on a busy node, and it still has nearly all of them.
-            messages, _consistent = link.dump_once(_NFT_GET_SET, _NFGENMSG)
-        sets = [(message[0], dict(attributes(message, len(_NFGENMSG)))) for message in messages]
+            messages, _consistent = link.dump_once(nf.GET_SET, _NFGENMSG)
+        sets = [(message[0], fields_of(message)) for message in messages]
     except OSError:
         return []
-    return sorted({f"{_FAMILY_NAMES.get(family)} {_text(fields[_SET_TABLE])}" for family, fields in sets
-                   for kind, value in _user_data(fields.get(_SET_USER_DATA, b""))
+    return sorted({f"{_FAMILY_NAMES.get(family)} {_text(fields[nf.TABLE_NAME])}" for family, fields in sets
+                   for kind, value in _user_data(fields.get(nf.SET_USER_DATA, b""))
                    if kind in _TYPE_EXPRESSIONS and dict(_user_data(value)).get(0) == _CONSTANT})
 
 

@@ -15,24 +15,20 @@ import struct
 from collections.abc import Callable, Collection, Mapping
 from functools import cache
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     attribute,
     attributes,
     is_dormant,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import (
-    chain_attributes,
-    rule_attributes,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import chain_attributes
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import read_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, NftChain, NftTable
 
-# Constants of linux/netfilter/nf_tables.h and nf_nat.h.
-_CHAIN_HOOK, _CHAIN_POLICY, _CHAIN_TYPE = 4, 5, 7
-_HOOK_NUMBER, _HOOK_PRIORITY = 1, 2
-_RULE_EXPRESSIONS, _RULE_USER_DATA = 4, 7
 _HOOKS = ("prerouting", "input", "forward", "output", "postrouting")
-_JUMP, _SNAT, _DNAT, _MAPS_ADDRESSES, _FULLY_RANDOM = -3, 0, 1, 0x1, 0x10
+# Constants of linux/netfilter/nf_tables.h and nf_nat.h.
+_SNAT, _DNAT, _MAPS_ADDRESSES, _FULLY_RANDOM = 0, 1, 0x1, 0x10
 #: For each family: its number, the bytes of an address, and the offset of the source address in the header.
 _FAMILIES = {"ip": (socket.AF_INET, 4, 12), "ip6": (socket.AF_INET6, 16, 8)}
 
@@ -51,7 +47,7 @@ def read_chains(family: str, table: str, names: Collection[str],
     chains = {}
     for name, fields in chain_attributes(family, table).items():
         if name in names:
-            rules = [_rule_text(family, rule) for rule in rule_attributes(family, table, name)]
+            rules = [_rule_text(family, rule) for rule in read_rules(family, table, name)]
             if all(rules):
                 chains[name] = NftChain(_declaration(fields), rules)
             elif text := list_chain(family, table, name):
@@ -60,21 +56,21 @@ def read_chains(family: str, table: str, names: Collection[str],
 
 
 def _declaration(fields: Mapping[int, bytes]) -> list[str]:
-    if _CHAIN_HOOK not in fields:
+    if nf.CHAIN_HOOK not in fields:
         return []
-    hook = dict(attributes(fields[_CHAIN_HOOK]))
-    number, priority = (int.from_bytes(hook[key], "big", signed=True) for key in (_HOOK_NUMBER, _HOOK_PRIORITY))
-    kind, policy = fields[_CHAIN_TYPE].rstrip(b"\0").decode(), "accept" if any(fields[_CHAIN_POLICY]) else "drop"
+    hook = dict(attributes(fields[nf.CHAIN_HOOK]))
+    number, priority = (int.from_bytes(hook[key], "big", signed=True) for key in (nf.HOOK_NUMBER, nf.HOOK_PRIORITY))
+    kind, policy = fields[nf.CHAIN_TYPE].rstrip(b"\0").decode(), "accept" if any(fields[nf.CHAIN_POLICY]) else "drop"
     return [f"type {kind} hook {_HOOKS[number]} priority {priority}; policy {policy};"]
 
 
 def _rule_text(family: str, fields: Mapping[int, bytes]) -> str:
     """Return a rule as nft lists it; empty if it is not one of the known kinds."""
-    expressions = fields.get(_RULE_EXPRESSIONS, b"")
+    expressions = fields.get(nf.RULE_EXPRESSIONS, b"")
     text = _translation(family, expressions) or _jump(expressions)
-    if not text or _RULE_USER_DATA not in fields:
+    if not text or nf.RULE_USER_DATA not in fields:
         return text
-    comment = _comment(fields[_RULE_USER_DATA])
+    comment = _comment(fields[nf.RULE_USER_DATA])
     return f'{text} comment "{comment[2].decode()}"' if comment and ord(comment[1]) == len(comment[2]) + 1 else ""
 
 
@@ -105,7 +101,7 @@ def _jump(expressions: bytes) -> str:
     name = _chain_name(expressions)
     if name is None:
         return ""
-    verdict = attribute(2, attribute(1, struct.pack("!i", _JUMP)) + attribute(2, name[1] + b"\0"))
+    verdict = attribute(2, attribute(1, struct.pack("!i", nf.JUMP)) + attribute(2, name[1] + b"\0"))
     counter = _pattern(_counter(), 0).match(expressions)
     is_jump = counter and expressions[counter.end():] == _expression("immediate", 0, verdict)
     return f"counter jump {name[1].decode()}" if is_jump else ""

@@ -5,27 +5,22 @@
 
 from __future__ import annotations
 
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
     Netlink,
-    attributes,
     name_attribute,
     table_request,
 )
-
-# Constants of linux/netfilter/nf_tables.h.
-_GET_ELEMENTS = 0xA0D
-_SET, _ELEMENTS = 2, 3
-_HEADER_BYTES = 4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import fields_of
 
 
 def has_elements(family: str, table: str, name: str) -> bool | None:
     """Return whether a set has elements; None if it does not exist. ``family``: as nft calls it."""
     try:
         with Netlink(NETLINK_NETFILTER) as link:
-            messages, _consistent = link.dump_once(_GET_ELEMENTS,
-                                                   table_request(family, table) + name_attribute(_SET, name))
+            messages, _consistent = link.dump_once(nf.GET_ELEMENTS,
+                                                   table_request(family, table) + name_attribute(nf.SET_NAME, name))
     except OSError:
         return None
-    return any(kind == _ELEMENTS and value for message in messages
-               for kind, value in attributes(message, _HEADER_BYTES))
+    return any(fields_of(message).get(nf.SET_ELEMENTS) for message in messages)

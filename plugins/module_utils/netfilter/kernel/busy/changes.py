@@ -8,7 +8,7 @@ from __future__ import annotations
 import errno
 from dataclasses import dataclass, field
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import messages as nf
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
     Netlink,
@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.net
     table_request,
     text_of,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import fields_of
 
 #: The multicast group NFNLGRP_NFTABLES, as a mask.
 _GROUP = 1 << 6
@@ -67,7 +68,7 @@ class ChangeMonitor(Netlink):
         return changes
 
     def _note(self, kind: int, body: bytes, changes: Changes) -> None:
-        fields = nf.fields_of(body)
+        fields = fields_of(body)
         if kind == nf.NEW_GENERATION:
             self.generation = int.from_bytes(fields[nf.GENERATION_ID], "big")
         elif body[0] != self._family or text_of(fields.get(nf.TABLE_NAME, b"")) != self._table:

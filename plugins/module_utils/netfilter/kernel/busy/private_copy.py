@@ -16,7 +16,7 @@ from contextlib import ExitStack, contextmanager
 from typing import NamedTuple, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import messages as nf
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.changes import ChangeMonitor
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.contention import CopyError, Scope
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.raw_table import (
@@ -27,12 +27,18 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bus
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.stand_ins import StandIns
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.transaction import Transaction
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import run_in_new_network
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import number_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
     Message,
     Netlink,
     encode_transaction,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
+    Fields,
+    expressions_of,
+    has_expression,
+    number_of,
+    verdict_in,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import ToolResult, run_tool
 
@@ -138,16 +144,16 @@ def _load(link: Netlink, original: _Original) -> None:
 
 def _targets(table: RawTable) -> Iterator[str]:
     for rule in table.rules():
-        yield from (nf.target_in(data[2]) for name, data in nf.expressions(rule) if name == "immediate")
+        yield from (verdict_in(data[2])[1] for name, data in expressions_of(rule) if name == "immediate")
     for chain_sets in (table.sets, *(chain.sets for chain in table.chains.values())):
         for raw_set in chain_sets.values():
-            yield from (nf.target_in(element.get(nf.ELEMENT_DATA, b"")) for element in raw_set.elements.values())
+            yield from (verdict_in(element.get(nf.ELEMENT_DATA, b""))[1] for element in raw_set.elements.values())
 
 
-def _names_interface_by_index(rule: nf.Fields) -> bool:
+def _names_interface_by_index(rule: Fields) -> bool:
     """Return whether nft would need the node's interfaces to print a rule."""
-    return nf.has_expression(rule, "meta") and not nf.has_expression(rule, "match", "target") and any(
-        name == "meta" and number_of(data, 2) in _INTERFACE_INDEXES for name, data in nf.expressions(rule))
+    return has_expression(rule, "meta") and not has_expression(rule, "match", "target") and any(
+        name == "meta" and number_of(data, 2) in _INTERFACE_INDEXES for name, data in expressions_of(rule))
 
 
 def _record(link: Netlink, originals: Sequence[_Original], argv: Sequence[str], text: str) -> list[Message]:

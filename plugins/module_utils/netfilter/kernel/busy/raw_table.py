@@ -13,7 +13,7 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import messages as nf
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.changes import ChangeMonitor, Changes
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.contention import CopyError, Scope
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
@@ -23,6 +23,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.net
     table_objects,
     table_request,
     text_of,
+)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
+    Fields,
+    fields_of,
+    is_anonymous,
+    sets_of,
 )
 
 #: How often changed parts are read again.
@@ -36,17 +42,17 @@ _MAX_READS = 4
 class RawSet:
     """A set or map as the kernel has sent it."""
 
-    fields: nf.Fields
+    fields: Fields
     #: By their keys, in the order in which the kernel accepts intervals.
-    elements: dict[tuple[bytes, ...], nf.Fields]
+    elements: dict[tuple[bytes, ...], Fields]
 
 
 @dataclass
 class RawChain:
     """A chain as the kernel has sent it."""
 
-    fields: nf.Fields
-    rules: list[nf.Fields] = field(default_factory=list)
+    fields: Fields
+    rules: list[Fields] = field(default_factory=list)
     #: The anonymous sets of its rules.
     sets: dict[str, RawSet] = field(default_factory=dict)
 
@@ -55,13 +61,13 @@ class RawChain:
 class RawTable:
     """A table as the kernel has sent it. ``fields`` is empty if it does not exist."""
 
-    fields: nf.Fields = field(default_factory=dict)
+    fields: Fields = field(default_factory=dict)
     chains: dict[str, RawChain] = field(default_factory=dict)
     sets: dict[str, RawSet] = field(default_factory=dict)
     #: Named counters and the like, by handle.
-    objects: dict[bytes, nf.Fields] = field(default_factory=dict)
+    objects: dict[bytes, Fields] = field(default_factory=dict)
 
-    def rules(self) -> Iterator[nf.Fields]:
+    def rules(self) -> Iterator[Fields]:
         """Yield all rules."""
         for chain in self.chains.values():
             yield from chain.rules
@@ -83,7 +89,7 @@ class TableReader:
         if not table.fields:
             return table
         for fields in table_objects(scope.family, scope.table, nf.GET_SET):
-            if not nf.is_anonymous(fields):
+            if not is_anonymous(fields):
                 table.sets[text_of(fields[nf.SET_NAME])] = self._with_elements(fields)
         self._read_objects()
         if scope.chains is None:
@@ -122,7 +128,7 @@ class TableReader:
     def _read_changed(self, changes: Changes) -> None:
         for name in changes.sets | changes.elements:
             fields = self._get(nf.GET_SET, name_attribute(nf.SET_NAME, name))
-            if fields is None or nf.is_anonymous(fields):
+            if fields is None or is_anonymous(fields):
                 self._table.sets.pop(name, None)
             else:
                 self._table.sets[name] = self._with_elements(fields)
@@ -142,15 +148,15 @@ class TableReader:
         else:
             self._table.chains[name] = self._with_rules(fields) if self._needs_rules(name) else RawChain(fields)
 
-    def _with_rules(self, fields: nf.Fields) -> RawChain:
+    def _with_rules(self, fields: Fields) -> RawChain:
         chain = RawChain(fields, self._list(nf.GET_RULE, name_attribute(nf.RULE_CHAIN, text_of(fields[nf.CHAIN_NAME]))))
-        for name in {name for rule in chain.rules for name in nf.sets_of(rule)} - self._table.sets.keys():
+        for name in {name for rule in chain.rules for name in sets_of(rule)} - self._table.sets.keys():
             set_fields = self._get(nf.GET_SET, name_attribute(nf.SET_NAME, name))
-            if set_fields is not None and nf.is_anonymous(set_fields):
+            if set_fields is not None and is_anonymous(set_fields):
                 chain.sets[name] = self._with_elements(set_fields)
         return chain
 
-    def _with_elements(self, fields: nf.Fields) -> RawSet:
+    def _with_elements(self, fields: Fields) -> RawSet:
         name = text_of(fields[nf.SET_NAME])
         self._reads_of_set[name] += 1
         elements = [dict(attributes(element))
@@ -161,19 +167,19 @@ class TableReader:
         return RawSet(fields, {tuple(element.get(kind, b"") for kind in (
             nf.ELEMENT_KEY, nf.ELEMENT_KEY_END, nf.ELEMENT_FLAGS)): element for element in elements})
 
-    def _get(self, kind: int, selector: bytes = b"") -> nf.Fields | None:
+    def _get(self, kind: int, selector: bytes = b"") -> Fields | None:
         """Return one object; None if it does not exist."""
         try:
-            return nf.fields_of(self._link.request(kind, self._request + selector)[0])
+            return fields_of(self._link.request(kind, self._request + selector)[0])
         except OSError as error:
             if error.errno == errno.ENOENT:
                 return None
             raise
 
-    def _list(self, kind: int, selector: bytes) -> list[nf.Fields]:
+    def _list(self, kind: int, selector: bytes) -> list[Fields]:
         """Return the content of a chain or set. If that changes meanwhile, the monitor tells."""
         try:
-            return list(map(nf.fields_of, self._link.dump_once(kind, self._request + selector)[0]))
+            return list(map(fields_of, self._link.dump_once(kind, self._request + selector)[0]))
         except OSError as error:
             if error.errno == errno.ENOENT:
                 return []

@@ -11,27 +11,32 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import messages as nf
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.raw_table import (
     RawChain,
     RawSet,
     RawTable,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
-    kind_of,
-    number_of,
-    value_of,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import kind_of
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     Message,
     attribute,
     table_request,
     text_of,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
+    Fields,
+    encode,
+    expressions_of,
+    has_expression,
+    number,
+    number_of,
+    sets_of,
+    value_of,
+)
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
 
 _NEW = nf.CREATE | nf.EXCLUSIVE
-_DORMANT = 1
 #: The attributes of a set that describe it. The others are computed by the kernel.
 _SET_DECLARATION = (3, 4, 5, 6, 7, 8, 9, 11, 12, 13, 15, 17, 18)
 #: An attribute holds at most 64 kB.
@@ -61,8 +66,8 @@ class Transaction:
         if not new.fields:
             return
         if not old.fields or _flags(old) != _flags(new):
-            yield [self._message(nf.NEW_TABLE, nf.CREATE, nf.number(nf.TABLE_FLAGS, _flags(new))
-                                 + nf.encode(new.fields, nf.TABLE_USER_DATA))]
+            yield [self._message(nf.NEW_TABLE, nf.CREATE, number(nf.TABLE_FLAGS, _flags(new))
+                                 + encode(new.fields, nf.TABLE_USER_DATA))]
         chains = {name: chain for name, chain in old.chains.items() if name in new.chains
                   and chain.fields[nf.CHAIN_HANDLE] == new.chains[name].fields[nf.CHAIN_HANDLE]}
         sets = {name: old_set for name, old_set in old.sets.items() if name in new.sets
@@ -80,49 +85,49 @@ class Transaction:
             kept = {rule[nf.RULE_HANDLE] for rule in new.chains[name].rules} if name in kept_chains else set()
             for rule in chain.rules:
                 if rule[nf.RULE_HANDLE] not in kept:
-                    yield self._message(nf.DELETE_RULE, 0, nf.encode(rule, nf.RULE_CHAIN)
+                    yield self._message(nf.DELETE_RULE, 0, encode(rule, nf.RULE_CHAIN)
                                         + self._handle(nf.RULE_HANDLE, rule))
         for name, old_set in old.sets.items():
-            selector = nf.encode(old_set.fields, nf.SET_NAME)
+            selector = encode(old_set.fields, nf.SET_NAME)
             if name in kept_sets:
                 yield from self._elements(nf.DELETE_ELEMENTS, selector, (
-                    nf.encode(element, nf.ELEMENT_KEY, nf.ELEMENT_KEY_END, nf.ELEMENT_FLAGS)
+                    encode(element, nf.ELEMENT_KEY, nf.ELEMENT_KEY_END, nf.ELEMENT_FLAGS)
                     for element in _missing_elements(old_set, new.sets[name])))
             else:
                 yield self._message(nf.DELETE_SET, 0, selector)
         for handle, fields in old.objects.items():
             if handle not in new.objects:
-                yield self._message(nf.DELETE_OBJECT, 0, nf.encode(fields, nf.OBJECT_NAME, nf.OBJECT_TYPE))
+                yield self._message(nf.DELETE_OBJECT, 0, encode(fields, nf.OBJECT_NAME, nf.OBJECT_TYPE))
         for name, chain in old.chains.items():
             if name not in kept_chains:
-                yield self._message(nf.DELETE_CHAIN, 0, nf.encode(chain.fields, nf.CHAIN_NAME))
+                yield self._message(nf.DELETE_CHAIN, 0, encode(chain.fields, nf.CHAIN_NAME))
 
     def _declarations(self, old: RawTable, new: RawTable, kept_chains: Mapping[str, RawChain],
                       kept_sets: Mapping[str, RawSet]) -> Iterator[Message]:
         for name, chain in new.chains.items():
             if name not in kept_chains:
-                yield self._message(nf.NEW_CHAIN, _NEW, nf.encode(
+                yield self._message(nf.NEW_CHAIN, _NEW, encode(
                     chain.fields, nf.CHAIN_NAME, nf.CHAIN_HOOK, nf.CHAIN_POLICY, nf.CHAIN_TYPE, nf.CHAIN_COUNTERS,
                     nf.CHAIN_FLAGS, nf.CHAIN_USER_DATA))
             elif chain.fields.get(nf.CHAIN_POLICY) != kept_chains[name].fields.get(nf.CHAIN_POLICY):
-                yield self._message(nf.NEW_CHAIN, 0, nf.encode(chain.fields, nf.CHAIN_NAME, nf.CHAIN_POLICY))
+                yield self._message(nf.NEW_CHAIN, 0, encode(chain.fields, nf.CHAIN_NAME, nf.CHAIN_POLICY))
         for handle, fields in new.objects.items():
             if handle not in old.objects:
-                yield self._message(nf.NEW_OBJECT, _NEW, nf.encode(
+                yield self._message(nf.NEW_OBJECT, _NEW, encode(
                     fields, nf.OBJECT_NAME, nf.OBJECT_TYPE, nf.OBJECT_DATA, nf.OBJECT_USER_DATA))
         for name, new_set in new.sets.items():
             if name in kept_sets:
-                yield from self._elements(nf.NEW_ELEMENTS, nf.encode(new_set.fields, nf.SET_NAME),
-                                          map(nf.encode, _missing_elements(new_set, kept_sets[name])))
+                yield from self._elements(nf.NEW_ELEMENTS, encode(new_set.fields, nf.SET_NAME),
+                                          map(encode, _missing_elements(new_set, kept_sets[name])))
             else:
                 yield from self._new_set(new_set, new_set.fields[nf.SET_NAME], next(_set_ids))
 
     def _new_set(self, new_set: RawSet, name: bytes, set_id: int) -> Iterator[Message]:
         selector = attribute(nf.SET_NAME, name)
-        yield self._message(nf.NEW_SET, _NEW, selector + nf.number(nf.SET_ID, set_id)
-                            + nf.encode(new_set.fields, *_SET_DECLARATION))
-        yield from self._elements(nf.NEW_ELEMENTS, selector + nf.number(nf.ELEMENTS_SET_ID, set_id),
-                                  map(nf.encode, new_set.elements.values()))
+        yield self._message(nf.NEW_SET, _NEW, selector + number(nf.SET_ID, set_id)
+                            + encode(new_set.fields, *_SET_DECLARATION))
+        yield from self._elements(nf.NEW_ELEMENTS, selector + number(nf.ELEMENTS_SET_ID, set_id),
+                                  map(encode, new_set.elements.values()))
 
     def _elements(self, kind: int, selector: bytes, elements: Iterable[bytes]) -> Iterator[Message]:
         parts = [bytearray()]
@@ -137,7 +142,7 @@ class Transaction:
     def _new_rules(self, old: RawChain | None, new: RawChain) -> Iterator[Message]:
         """Put each new rule above the next rule that stays, or at the end."""
         existing = {rule[nf.RULE_HANDLE] for rule in old.rules} if old else set()
-        waiting: list[nf.Fields] = []
+        waiting: list[Fields] = []
         for rule in new.rules:
             if rule[nf.RULE_HANDLE] in existing:
                 yield from self._rules(waiting, new, nf.CREATE, self._handle(nf.RULE_POSITION, rule))
@@ -146,35 +151,35 @@ class Transaction:
                 waiting.append(rule)
         yield from self._rules(waiting, new, nf.CREATE | nf.APPEND, b"")
 
-    def _rules(self, rules: Sequence[nf.Fields], chain: RawChain, flags: int, position: bytes) -> Iterator[Message]:
+    def _rules(self, rules: Sequence[Fields], chain: RawChain, flags: int, position: bytes) -> Iterator[Message]:
         for rule in rules:
             anonymous: dict[str, tuple[bytes, int]] = {}
-            for name in nf.sets_of(rule) if chain.sets else ():
+            for name in sets_of(rule) if chain.sets else ():
                 if name in chain.sets:
                     # The kernel replaces %d by a free number.
                     new_name = name if self._handles is None else name.rstrip("0123456789") + "%d"
                     anonymous[name] = new_name.encode() + b"\0", next(_set_ids)
                     yield from self._new_set(chain.sets[name], *anonymous[name])
             yield self._message(nf.NEW_RULE, flags, b"".join([
-                nf.encode(rule, nf.RULE_CHAIN, nf.RULE_USER_DATA), position, self._protocol(rule),
+                encode(rule, nf.RULE_CHAIN, nf.RULE_USER_DATA), position, self._protocol(rule),
                 attribute(nf.RULE_EXPRESSIONS | nf.NESTED, _expressions(rule, anonymous))]))
 
-    def _protocol(self, rule: nf.Fields) -> bytes:
+    def _protocol(self, rule: Fields) -> bytes:
         """Return the protocol that the extensions of iptables in a rule may rely on. The kernel does not send it."""
-        if self._family not in ("ip", "ip6") or not nf.has_expression(rule, "match", "target"):
+        if self._family not in ("ip", "ip6") or not has_expression(rule, "match", "target"):
             return b""
         family, loads_protocol = IPV4 if self._family == "ip" else IPV6, False
-        for name, data in nf.expressions(rule):
+        for name, data in expressions_of(rule):
             if name in ("match", "target"):
                 break
             if name == "cmp" and loads_protocol:
                 return attribute(nf.RULE_COMPATIBILITY | nf.NESTED, b"".join([
-                    nf.number(_PROTOCOL, value_of(data, _COMPARED_VALUE)[0]),
-                    nf.number(_PROTOCOL_FLAGS, _INVERTED if number_of(data, _COMPARISON) else 0)]))
+                    number(_PROTOCOL, value_of(data, _COMPARED_VALUE)[0]),
+                    number(_PROTOCOL_FLAGS, _INVERTED if number_of(data, _COMPARISON) else 0)]))
             loads_protocol = kind_of(family, name, data) == "load:protocol"
         return b""
 
-    def _handle(self, kind: int, rule: nf.Fields) -> bytes:
+    def _handle(self, kind: int, rule: Fields) -> bytes:
         return attribute(kind, (self._handles or {})[rule[nf.RULE_HANDLE]])
 
     def _message(self, kind: int, flags: int, body: bytes) -> Message:
@@ -183,10 +188,10 @@ class Transaction:
 
 def _flags(table: RawTable) -> int:
     """Return the flags of a table without those that tie it to a process."""
-    return int.from_bytes(table.fields.get(nf.TABLE_FLAGS, b""), "big") & _DORMANT
+    return number_of(table.fields, nf.TABLE_FLAGS) & nf.DORMANT
 
 
-def _missing_elements(source: RawSet, other: RawSet) -> Iterator[nf.Fields]:
+def _missing_elements(source: RawSet, other: RawSet) -> Iterator[Fields]:
     """Yield the elements of a set that another one lacks, or has with another value or comment."""
     values = (nf.ELEMENT_DATA, nf.ELEMENT_USER_DATA, nf.ELEMENT_OBJECT)
     for key, element in source.elements.items():
@@ -195,12 +200,12 @@ def _missing_elements(source: RawSet, other: RawSet) -> Iterator[nf.Fields]:
             yield element
 
 
-def _expressions(rule: nf.Fields, anonymous: Mapping[str, tuple[bytes, int]]) -> bytes:
+def _expressions(rule: Fields, anonymous: Mapping[str, tuple[bytes, int]]) -> bytes:
     """Return the expressions of a rule as the kernel accepts them. ``anonymous``: new name and id of its sets."""
-    if not anonymous and not nf.has_expression(rule, "dynset"):
+    if not anonymous and not has_expression(rule, "dynset"):
         return rule.get(nf.RULE_EXPRESSIONS, b"")
     encoded = []
-    for name, data in nf.expressions(rule):
+    for name, data in expressions_of(rule):
         name_kind, id_kind = nf.SET_IN_EXPRESSION.get(name, (0, 0))
         if text_of(data.get(name_kind, b"")) in anonymous:
             data[name_kind], set_id = anonymous[text_of(data[name_kind])]
@@ -209,5 +214,5 @@ def _expressions(rule: nf.Fields, anonymous: Mapping[str, tuple[bytes, int]]) ->
         if name == "dynset" and not number_of(data, _DYNSET_TIMEOUT):
             data.pop(_DYNSET_TIMEOUT, None)
         encoded.append(attribute(1 | nf.NESTED, attribute(1, name.encode() + b"\0")
-                                 + attribute(2 | nf.NESTED, nf.encode(data))))
+                                 + attribute(2 | nf.NESTED, encode(data))))
     return b"".join(encoded)
