@@ -34,7 +34,7 @@ _SERIES = ((_HOSTS[:1], 3), (_HOSTS, 1))
 _VARIANTS = {"default": {}, "node_calico_nat": {"node_calico_nat": True}}
 _ROW = "{:<16} {:>5} {:>7} {:>7} {:>6} {:>6} {:>6}"
 _SET_UP = """
-until systemctl is-system-running | grep -qE 'running|degraded'; do sleep 0.2; done
+until systemctl is-system-running 2>&1 | grep -qE 'running|degraded'; do sleep 0.2; done
 useradd --create-home --password='*' admin
 echo 'admin ALL=(ALL) NOPASSWD: ALL' >/etc/sudoers.d/admin
 echo "127.0.1.1 $(uname -n)" >>/etc/hosts
