@@ -7,5 +7,4 @@ bugfixes:
     ``tee``. They also name a guard that was being armed at that moment.
   - With ``expect_plan`` or ``refuse``, a module that must plan again while it writes, as on a busy node, writes only what
     is left of the checked plan. If another program has changed its chains meanwhile, it undoes the run and fails.
-  - If ``ipset save`` hangs, the module no longer goes on to read each set. A rollback now tries again if
-    ``ipset restore`` hangs, as it does for the other tools.
+  - If ``ipset save`` hangs, the module no longer goes on to read each set, but reports it.

@@ -19,7 +19,7 @@ PLAYBOOKS = [".".join(path.relative_to(TOP / "playbooks").with_suffix("").parts)
 MINE = {"name": "Own play", "hosts": "nodes", "gather_facts": False, "tasks": [
     {"name": "Own task", "ansible.builtin.debug": {"msg": "the own task has run"}, "tags": ["mine"]}]}
 AUDIT = {"import_playbook": "metal.nodenet.verify", "tags": ["audit"]}
-NOTHING, PART = "would do nothing, and still succeed", "would skip some of its tasks"
+NOTHING = "would do nothing, and still succeed"
 
 
 @pytest.fixture
@@ -56,10 +56,18 @@ def test_special_tags_cannot_empty_an_audit(fleet, options):
     refused(fleet.playbook("verify", *options.split()), NOTHING)
 
 
-@pytest.mark.parametrize("options", ["--skip-tags always", "--skip-tags tagged"])
-def test_a_part_of_apply_is_refused(fleet, options):
-    refused(fleet.playbook("apply", *options.split()), f"metal.nodenet.apply {PART}")
+@pytest.mark.parametrize("command", [
+    "apply --tags kube_nat", "apply --tags nodenet", "apply --skip-tags calico_nat", "apply --skip-tags persistence",
+    "apply --skip-tags always", "apply --skip-tags tagged", "prepare --skip-tags prerequisites",
+    "follow --skip-tags follow", "remove --tags persistence"])
+def test_a_part_of_a_playbook_is_refused(fleet, command):
+    refused(fleet.playbook(*command.split()), f"metal.nodenet.{command.split()[0]} would ")
     assert ":KUBE-" not in fleet.nodes["node1"].save("ipv4")
+
+
+def test_a_site_cannot_run_a_part_of_a_playbook(fleet):
+    plays = MINE, {"import_playbook": "metal.nodenet.apply"}
+    fleet.run(site(fleet, *plays), "--tags", "mine,persistence").failed("apply would skip some of its tasks")
 
 
 def test_tags_of_the_environment_count(fleet):

@@ -21,7 +21,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges i
 _NOTES = "armed-guards"
 
 
-def noting_guard(host: str, arguments: Mapping[str, Any], check_mode: bool,
+def noting_guard(host: str, arguments: dict[str, Any], check_mode: bool,
                  run_module: Callable[[], dict[str, Any]]) -> dict[str, Any]:
     """Return the result of the module ``commit_guard``, and note whether the host has an armed guard afterwards."""
     notes, state = HostNotes(_NOTES), arguments.get("state")

@@ -23,11 +23,14 @@ from ansible.template import Templar
 from ansible_collections.metal.nodenet.plugins.plugin_utils.selection.tags import (
     ALWAYS,
     COLLECTION,
+    TaggedTask,
     TagOptions,
     reached_tasks,
 )
 
 _PLAYBOOKS = COLLECTION / "playbooks"
+#: Action plugins of these playbooks do the work of roles. To ignore --skip-tags would do what the user has excluded.
+_ROLES_IN_ACTIONS = {_PLAYBOOKS / name: ("kube_nat", "calico_nat") for name in ("apply.yml", "plan.yml")}
 _NO_TAGS = TagOptions(frozenset({"all"}), frozenset())
 
 
@@ -57,7 +60,8 @@ def _tags_problem(plays: Sequence[Any], options: TagOptions) -> str:
     left_out, runs_something = [], False
     for path, tags in dict.fromkeys((_file(play), _tags(play)) for play in plays if _is_ours(_file(play))):
         tasks = list(reached_tasks(path, tags, options))
-        skipped = [task for task in tasks if not options.selects(task.tags)]
+        parts = [TaggedTask(f"Manage the rules of {role}", tags | {role}) for role in _ROLES_IN_ACTIONS.get(path, ())]
+        skipped = [task for task in [*tasks, *parts] if not options.selects(task.tags)]
         if not skipped:
             runs_something = True
         elif any(_asks_for(options, task.tags, tags) for task in tasks):

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A time limit of ``ipset`` reaches the caller as such. A rollback tries again after it, and an audit must not wait."""
+"""A time limit of ``ipset`` reaches the caller as such. No further command must wait for the same cause."""
 
 from __future__ import annotations
 
