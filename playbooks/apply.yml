@@ -1,13 +1,15 @@
 ---
 # Applies the desired state to all nodes: first to one canary node, then to the others in batches. On each node, a guard
 # (rollback timer) starts before rules change. The node keeps the new rules only if Ansible can connect to it again and
-# the probes in nodenet_probes succeed. By default there are no probes, and the changes are not compared with a plan.
+# the probes in nodenet_probes succeed. Without nodenet_strict, probes and a plan are optional.
 # The run stops after the first batch with a failed node. It ends with a table of what happened on each node.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.apply -e nodenet_plan=.nodenet/plan.json
 #
 # Variables: those of plan.yml, and
 #
+#   nodenet_strict                  demand a plan, a probe and a guard; refuse hosts that are no Nodes, and dropped or
+#                                   rejected connections that the plan did not show (default false)
 #   nodenet_plan                    path of a plan.json. If anything has changed since this plan, the run fails before
 #                                   it changes a node. Without it, apply writes whatever the cluster requires
 #   nodenet_current_endpoints       read the endpoints again before each batch. They may differ from those of the plan,
@@ -40,14 +42,16 @@
     - vars/hosts.yml
     - vars/fleet.yml
   tasks:
-    - name: Start the run
-      metal.nodenet.change_step:
-        step: start_apply
-      run_once: true
-      register: fleet_run
+    - name: Check the version of ansible-core
+      ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
-    - name: Read and check the cluster
-      ansible.builtin.import_tasks: tasks/check_input.yml
+    - name: Read the cluster, and compare it with the plan
+      nodenet_start:
+        window: "{{ fleet_window }}"
+        source: "{{ fleet_source }}"
+        dest: "{{ fleet_dir }}/snapshots"
+      run_once: true
+      register: fleet_snapshot
 
 - name: Check that no node has changed since the plan
   hosts: "{{ fleet_hosts }}"
@@ -57,18 +61,19 @@
   vars_files:
     - vars/hosts.yml
     - vars/fleet.yml
-  vars:
-    fleet_options: "{{ fleet_check_options }}"
   tasks:
     - name: Compare all nodes with the plan
       when: fleet_by_plan
       block:
-        - name: Run the modules in check mode
-          ansible.builtin.import_tasks: tasks/check_node.yml
+        - name: Compare the node with the plan
+          nodenet_compare_nodes:
+            window: "{{ fleet_window }}"
+            cluster: "{{ fleet_snapshot.path | default('') }}"
+          # The next task stops the run.
+          ignore_errors: true  # noqa: ignore-errors
 
-        - name: Compare all nodes with the plan
-          metal.nodenet.change_step:
-            step: check_nodes
+        - name: Stop unless all nodes are as planned
+          nodenet_compare_nodes:
           run_once: true
 
 - name: Apply
@@ -82,26 +87,27 @@
     - vars/hosts.yml
     - vars/fleet.yml
   vars:
-    # The modules print their results and diffs instead of saving them for a report. They fail if they lose the
-    # connection, so that the node is rolled back.
+    # A lost connection fails the task, so that the node is rolled back.
     fleet_applying: true
   tasks:
     - name: Start the batch
-      metal.nodenet.change_step:
-        step: start
+      nodenet_start:
+        window: "{{ fleet_window }}"
+        source: "{{ fleet_source }}"
+        dest: "{{ fleet_dir }}/snapshots"
+        run: "{{ fleet_snapshot }}"
       run_once: true
-
-    - name: Read the current endpoints
-      ansible.builtin.include_tasks:
-        file: tasks/check_input.yml
-        apply:
-          any_errors_fatal: true
-      when: fleet_current_endpoints
+      any_errors_fatal: true
+      register: fleet_snapshot
 
     - name: Apply
       ansible.builtin.import_tasks: tasks/apply_node.yml
 
     - name: Record the outcome, and stop if a node failed
-      metal.nodenet.change_step:
-        step: applied
+      nodenet_outcome:
+        changes: "{{ fleet_written.changes | default([]) if fleet_decision.changes | default([]) else [] }}"
+        failure: "{{ fleet_failure | default({}) }}"
+        rollback: "{{ fleet_rollback if fleet_failure is defined else {} }}"
+        is_armed: "{{ fleet_is_armed }}"
+        is_confirmed: "{{ fleet_is_confirmed }}"
       any_errors_fatal: true

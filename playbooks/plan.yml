@@ -42,16 +42,21 @@
     - vars/hosts.yml
     - vars/fleet.yml
   vars:
-    fleet_options:
-      show_effects: true
-      review: "{{ fleet_current_endpoints }}"
     fleet_dest: "{{ fleet_dir }}"
   tasks:
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
 
-    - name: Run the modules in check mode
-      ansible.builtin.import_tasks: tasks/check_node.yml
+    - name: Plan the node
+      block:
+        - name: Determine the changes
+          nodenet_plan_node:
+            cluster: "{{ fleet_snapshot.path | default('') }}"
+            results_dir: "{{ nodenet_results_dir }}"
+            current_endpoints: "{{ fleet_current_endpoints }}"
+      rescue:
+        - name: Save the error
+          ansible.builtin.import_tasks: tasks/save_error.yml
 
     - name: Report
       ansible.builtin.import_tasks: tasks/report.yml

@@ -22,8 +22,7 @@
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
     - name: Start the batch
-      metal.nodenet.change_step:
-        step: start
+      nodenet_start:
       run_once: true
 
     - name: Remove everything
@@ -32,5 +31,4 @@
         tasks_from: remove
 
     - name: Record the outcome
-      metal.nodenet.change_step:
-        step: removed
+      nodenet_outcome:

@@ -23,8 +23,7 @@
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
     - name: Start the run
-      metal.nodenet.change_step:
-        step: start
+      nodenet_start:
       run_once: true
 
     - name: Read the runs of the node
@@ -36,10 +35,10 @@
       register: fleet_status
 
     - name: Select the run
-      metal.nodenet.change_step:
-        step: select_run
-      vars:
-        fleet_wanted_run: "{{ nodenet_rollback_run | default('newest') }}"
+      nodenet_select_run:
+        run: "{{ nodenet_rollback_run | default('newest') }}"
+        dir: "{{ fleet_dir }}"
+        status_variable: fleet_status
       run_once: true
       register: fleet_selection
 
@@ -53,5 +52,6 @@
       when: fleet_selection.choices[inventory_hostname].undo
 
     - name: Record the outcome
-      metal.nodenet.change_step:
-        step: rolled_back
+      nodenet_rolled_back:
+        choice: "{{ fleet_selection.choices[inventory_hostname] }}"
+        rollback: "{{ fleet_rollback }}"

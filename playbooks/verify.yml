@@ -70,6 +70,9 @@
 
     - name: Choose real connections
       nodenet_plan_connections:
+        snapshot: "{{ fleet_snapshot }}"
+        results_dir: "{{ nodenet_results_dir }}"
+        of_saves: "{{ fleet_of_saves | bool }}"
       run_once: true
       when: nodenet_connect is defined
       register: fleet_round

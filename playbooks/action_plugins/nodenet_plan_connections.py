@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Mapping
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
@@ -38,18 +39,18 @@ class ActionModule(ActionBase):
                 return {"changed": False, "skipped": True}
             files = SurveyFiles(name)
             with no_garbage_collection():
-                has_requests = files.advance() if name else _begin(files, variables)
+                has_requests = files.advance() if name else _begin(files, variables, self._task.args)
         except (OSError, ValueError, ReportError) as error:
             raise AnsibleActionFail(str(error)) from None
         return {"changed": False, "survey": files.name, "has_requests": has_requests}
 
 
-def _begin(files: SurveyFiles, variables: Variables) -> bool:
-    snapshot, nodes = variables.get("fleet_snapshot"), _audited_nodes(variables)
+def _begin(files: SurveyFiles, variables: Variables, arguments: Mapping[str, Any]) -> bool:
+    snapshot, nodes = arguments["snapshot"], _audited_nodes(variables, arguments["results_dir"])
     counts = Counter(nodes.values())
     hosts = {node: host for host, node in nodes.items() if counts[node] == 1}
     survey, reason = None, "several hosts have the name of this Node"
-    if variables.is_on("fleet_of_saves"):
+    if arguments["of_saves"]:
         reason = "with nodenet_saves, no node is accessed, so nodenet_connect has no effect"
     elif not snapshot.get("path"):
         reason = "nodenet_connect needs one cluster for all hosts. Set nodenet_cluster_api or nodenet_cluster_file"
@@ -63,9 +64,9 @@ def _begin(files: SurveyFiles, variables: Variables) -> bool:
                                        if not survey or node not in hosts})
 
 
-def _audited_nodes(variables: Variables) -> dict[str, str]:
+def _audited_nodes(variables: Variables, results_dir: str) -> dict[str, str]:
     """Return the name of the Node by host, for the hosts that could be read."""
-    nodes, results = {}, results_folder(variables.get("nodenet_results_dir"))
+    nodes, results = {}, results_folder(results_dir)
     for host in variables.raw["ansible_play_hosts"]:
         modules = read_host(results / host)
         if any(not module.error for module in modules):

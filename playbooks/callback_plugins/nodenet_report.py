@@ -79,8 +79,6 @@ class CallbackModule(CallbackBase):
             self._report, self._snapshot = result._result[output.REPORT], None
         elif self._has_report and result._task.action == "nodenet_read_cluster":
             self._snapshot = dict(result._result)
-        elif _is_step(result) and result._result.get("hosts"):
-            self._report, self._outcomes = "", Outcomes(result._result["hosts"], bool(result._task.check_mode))
         else:
             self._record(result)
 
@@ -143,9 +141,11 @@ class CallbackModule(CallbackBase):
         self._report, self._outcomes, self._notes = "", None, []
 
     def _record(self, result: Any, failure: str = "") -> None:
+        host, content = result._host.get_name(), result._result
+        if result._task.action == "nodenet_start" and content.get("hosts"):
+            self._report, self._outcomes = "", Outcomes(content["hosts"], bool(result._task.check_mode))
         if self._outcomes is None:
             return
-        host, content = result._host.get_name(), result._result
         if _is_step(result):
             self._notes += content.get("notes", ())
         if _is_step(result) and "outcome" in content:
@@ -179,4 +179,5 @@ def _signals_ignored() -> Iterator[None]:
 
 
 def _is_step(result: Any) -> bool:
-    return bool(result._task.action == "metal.nodenet.change_step")
+    """Return whether a task is one of ``playbooks/action_plugins``."""
+    return bool(result._task.action.startswith("nodenet_"))

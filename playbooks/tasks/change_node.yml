@@ -1,63 +1,39 @@
 ---
 # Changes the rules of one node under a guard: starts the rollback timer, writes the rules, runs the probes over a new
 # connection, and confirms the change. Check mode writes nothing, so it needs no guard and no probes.
-- name: Start the rollback timer
-  metal.nodenet.commit_guard:
-    state: armed
+- name: Start the rollback timer, and write the rules
+  nodenet_write:
+    window: "{{ fleet_window }}"
+    cluster: "{{ fleet_snapshot.path | default('') }}"
     run_id: "{{ fleet_run_id }}"
-    timeout: "{{ fleet_guard_timeout }}"
-  vars:
-    nodenet_task_options:
-      timeout: nodenet_commit_confirm_timeout
-      state_dir: node_state_dir
-  register: fleet_guard
-  when: fleet_commit_confirm
-
-- name: Write the rules
-  ansible.builtin.import_role:
-    name: metal.nodenet.node
-    tasks_from: modules
-    rolespec_validate: false
-    public: false
-  vars:
-    fleet_options:
-      guard: "{{ fleet_run_id if fleet_commit_confirm else '' }}"
-      refuse: "{{ fleet_check_options.refuse }}"
-
-- name: Close the connection, so that the next task proves that new connections work
-  ansible.builtin.meta: reset_connection
+  register: fleet_written
 
 - name: Set route_localnet if the new rules need it
-  ansible.builtin.include_role:
+  ansible.builtin.import_role:
     name: metal.nodenet.node
     tasks_from: route_localnet
-    apply:
-      ignore_unreachable: true
-  when:
-    - node_prerequisites | default(true) | bool
-    - node_state | default('present') == 'present'
+    rolespec_validate: false
+    public: false
+  ignore_unreachable: true
+  when: fleet_prepares
 
 - name: Run the probes
-  ansible.builtin.include_tasks:
-    file: probe_{{ fleet_probe.kind }}.yml
-    apply:
-      ignore_unreachable: true
-  loop: "{{ fleet_decision.probes }}"
+  nodenet_probe:
+    probe: "{{ nodenet_probe }}"
+    kind: "{{ fleet_probe.kind }}"
+  delegate_to: "{{ 'localhost' if nodenet_probe.from | default('node') == 'controller' else inventory_hostname }}"
+  become: "{{ fleet_probe.kind == 'command' and nodenet_probe.from | default('node') == 'node' }}"
+  loop: "{{ [] if ansible_check_mode else fleet_decision.probes }}"
   loop_control:
     loop_var: fleet_probe
     label: "{{ nodenet_probe.name }}"
-  when: not ansible_check_mode
+    break_when: fleet_probed is failed
   vars:
     nodenet_probe: "{{ nodenet_probes[fleet_probe.position] }}"
-    fleet_probe_host: "{{ fleet_probe_hosts[nodenet_probe.from | default('node')] }}"
-    fleet_probe_hosts:
-      node: "{{ inventory_hostname }}"
-      controller: localhost
+  register: fleet_probed
 
-# If a task cannot reach the node, Ansible removes the node from the run, so that it is not confirmed.
 - name: Run the probe tasks of the user
-  ansible.builtin.include_tasks:
-    file: "{{ nodenet_probe_tasks | expanduser | realpath }}"
+  ansible.builtin.include_tasks: probe_tasks.yml
   when:
     - nodenet_probe_tasks | default('') | length > 0
     - not ansible_check_mode

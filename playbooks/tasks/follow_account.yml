@@ -27,8 +27,9 @@
     follow_check_credentials: false
 
 - name: Read the kubeconfig as kubectl does
-  metal.nodenet.change_step:
-    step: connect
+  nodenet_kubeconfig:
+    kubeconfig: "{{ fleet_kubeconfig }}"
+    context: "{{ fleet_context }}"
   run_once: true
   register: fleet_connection
   no_log: true

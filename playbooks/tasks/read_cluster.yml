@@ -1,18 +1,24 @@
 ---
-# Reads the cluster's objects once for all nodes, and saves them as a snapshot on the controller. In a play with
-# fleet_dest, it first removes the report of the last run there. fleet_audit and fleet_readiness select the report.
+# Removes the report of the last run in fleet_dest, reads the cluster's objects once for all nodes, and saves them as a
+# snapshot on the controller. fleet_audit and fleet_readiness select the report.
 - name: Check the version of ansible-core
   ansible.builtin.import_tasks: ../../roles/node/tasks/check_ansible.yml
 
 - name: Read the cluster
   nodenet_read_cluster:
-  vars:
-    nodenet_task_options:
-      allow_empty: nodenet_allow_empty
-      max_service_loss_percent: nodenet_max_service_loss_percent
-      service_cidrs: nodenet_service_cidrs
-      node_networks: nodenet_node_networks
-      overlaps: nodenet_overlaps
+    report:
+      hosts: "{{ ansible_play_hosts_all }}"
+      dest: "{{ fleet_dest }}"
+      audit: "{{ fleet_audit | default(false) }}"
+      readiness: "{{ fleet_readiness | default(false) }}"
+      keep: "{{ [fleet_input_plan] | select | list }}"
+    source_variable: fleet_source
+    snapshot:
+      dest: "{{ fleet_dir }}/snapshots"
+      audit: "{{ fleet_reads_only | default(false) }}"
+      record_changes: "{{ fleet_record_changes | default(false) }}"
+      workloads: "{{ fleet_audit | default(false) }}"
+    of_saves: "{{ fleet_of_saves | default(false) }}"
   run_once: true
   register: fleet_snapshot
 

@@ -12,9 +12,8 @@ from functools import partial
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible.plugins.connection import ConnectionBase
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.armed_guards import noting_guard
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost, reconnect
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module, send_agent
 from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables, task_options
@@ -40,7 +39,7 @@ class ActionModule(ActionBase):
         state = arguments.get("state") or "present"  # the default of node_agent; commit_guard has none
         try:
             if state == "confirmed" and not self._task.check_mode:
-                self._reconnect()
+                reconnect(self._connection)
             if state == "armed":
                 arguments.setdefault("controller", _user_and_host())
             if state in ("armed", "present"):
@@ -54,12 +53,6 @@ class ActionModule(ActionBase):
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
         return rewrite_messages(result, options.name_variables)
-
-    def _reconnect(self) -> None:
-        """Close the connection: only a new one proves that the node can still be reached after the change."""
-        # A plugin that does not override reset() connects anew for every command.
-        if type(self._connection).reset is not ConnectionBase.reset:
-            self._connection.reset()
 
 
 def _user_and_host() -> str:

@@ -43,11 +43,12 @@ class ActionModule(ActionBase):
 
         def run_module(options: Options) -> dict[str, Any]:
             use_pod(self, variables, task_vars)
-            return self._run_module(options, task_vars or {})
+            return self.run_module(options, task_vars or {})
 
         return run_task(self._task, variables, run_module)
 
-    def _run_module(self, options: Options, variables: dict[str, Any]) -> dict[str, Any]:
+    def run_module(self, options: Options, variables: dict[str, Any]) -> dict[str, Any]:
+        """Return the whole result of the module, with the names of the user's variables in its messages."""
         arguments, name_variables = dict(options.values), options.name_variables
         source: ReducedFile | None = None
         try:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Lets one task of a playbook run several action plugins that work on the controller."""
+"""Lets one task of a playbook run several action plugins."""
 
 from __future__ import annotations
 
@@ -11,10 +11,14 @@ from typing import Any
 
 def run_action(outer: Any, name: str, arguments: Mapping[str, Any], task_vars: Mapping[str, Any]) -> dict[str, Any]:
     """Return the result of the collection's action plugin ``name``. ``outer``: the action plugin of the task."""
+    return dict(load_action(outer, name, name, arguments).run(task_vars=task_vars))
+
+
+def load_action(outer: Any, plugin: str, module: str, arguments: Mapping[str, Any], templar: Any = None) -> Any:
+    """Return an action plugin of the collection for a copy of the task, which names ``module``."""
     task = outer._task.copy()
-    task.action, task.args = f"metal.nodenet.{name}", dict(arguments)
+    task.action, task.args = f"metal.nodenet.{module}", dict(arguments)
     loaders = outer._shared_loader_obj
-    action = loaders.action_loader.get(task.action, task=task, connection=outer._connection, loader=outer._loader,
-                                       play_context=outer._play_context, templar=outer._templar,
-                                       shared_loader_obj=loaders)
-    return dict(action.run(task_vars=task_vars))
+    return loaders.action_loader.get(f"metal.nodenet.{plugin}", task=task, connection=outer._connection,
+                                     loader=outer._loader, play_context=outer._play_context,
+                                     templar=templar or outer._templar, shared_loader_obj=loaders)

@@ -10,8 +10,6 @@ from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.parsing.convert_bool import boolean
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import with_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.diff import with_explained_diff
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.pending import note_recorded
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder, without_index
@@ -25,14 +23,11 @@ def run_task(task: Any, variables: Variables, run_module: Callable[[Options], di
     module = task.action.rpartition(".")[2]
 
     def run() -> dict[str, Any]:
-        options = task_options(module, task.args, variables)
-        result = run_module(options)
-        is_reviewed = (variables.get("fleet_options") or {}).get("review") and not result.get("failed")
-        return with_options(module, options.values, result) if is_reviewed else result
+        return run_module(task_options(module, task.args, variables))
 
     folder = variables.get("nodenet_results_dir")
     if not folder:
-        return with_explained_diff(without_index(failing_if_lost(run, variables.raw)))
+        return with_explained_diff(without_index(run()))
     recorder = Recorder(str(folder), str(variables.raw["inventory_hostname"]), module)
     if not boolean(variables.get("nodenet_results_only"), strict=False):
         result = run()

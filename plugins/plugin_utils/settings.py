@@ -17,7 +17,6 @@ from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleActionFail, AnsibleError, AnsibleUndefinedVariable
-from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
@@ -49,9 +48,20 @@ _NOT_EMPTY = ("cluster", "families", "node_name", "node_addresses", "allowed_ext
 #: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.
 _SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
                      "select": "nodenet_select"}
+#: The variables for its other options.
+_SNAPSHOT_VARIABLES = {"floating_ips": "calico_nat_floating_ip_enabled", **{option: f"nodenet_{option}" for option in (
+    "allow_empty", "max_service_loss_percent", "service_cidrs", "node_networks", "overlaps")}}
 #: The lists and dictionaries to which the playbooks apply the filter ``default``.
 _NESTED = (*_SOURCE_VARIABLES.values(), "nodenet_refuse", "nodenet_ignore", "nodenet_fail_on", "nodenet_reports",
            "nodenet_serial", "nodenet_hosts", "follow_conntrack_timeouts")
+
+
+def as_switch(name: str, value: Any) -> bool:
+    """Return the value of the variable ``name`` as a boolean. Raises ``ValueError``."""
+    try:
+        return bool(boolean(value))
+    except TypeError:
+        raise ValueError(f"{name}: {short_repr(value)} is neither true nor false") from None
 
 
 class Variables:
@@ -76,10 +86,7 @@ class Variables:
     def is_on(self, name: str, default: bool = False) -> bool:
         """Return the value of a switch. Raises ``ValueError`` if it is no boolean."""
         value = self.get(name)
-        try:
-            return default if value is None else bool(boolean(value))
-        except TypeError:
-            raise ValueError(f"{name}: {short_repr(value)} is neither true nor false") from None
+        return default if value is None else as_switch(name, value)
 
     def is_defined(self, name: str) -> bool:
         """Return the result of Jinja's test, which is also false if the value is an undefined variable."""
@@ -110,37 +117,36 @@ class Options(NamedTuple):
 def task_options(module: str, arguments: Mapping[str, Any], variables: Variables) -> Options:
     """Return the options of a task. Its ``arguments``, such as ``module_defaults``, apply where no variable does."""
     if variables.get("nodenet_role_options"):
-        is_node = bool(variables.get("nodenet_node_options"))
-        given = _role_options(module, variables, is_node)
-        options = Options({**arguments, **given.values}, given.variables)
-        options.values.pop("exclusive", None)
-        if is_node:
-            _warn_about_state_dirs(module, variables)
-        if is_node and module in CALICO_MODULES and (mode := _proxy_mode(variables)):
-            options.values["kube_proxy_mode"] = mode
-        _add_playbook_options(module, options, variables.get("fleet_options") or {})
-    else:
-        given = _named_options(variables)
-        options = Options({**arguments, **given.values}, given.variables)
+        return _options_in_role(module, arguments, variables, bool(variables.get("nodenet_node_options")))
+    given = _named_options(variables)
+    options = Options({**arguments, **given.values}, given.variables)
     if module in (*ARGUMENTS, "nftables_readiness"):
         options.values.update(kubespray_options(options.values, variables.get))
     return options
 
 
-def snapshot_options(variables: Variables) -> Options | None:
-    """Return the options of ``cluster_snapshot`` in a playbook; None if no variable names a source."""
-    variables.check_nested()
-    source = variables.get("fleet_source")
-    if not source:
-        return None
-    values = {**source, "dest": f"{variables.get('fleet_dir')}/snapshots", "audit": variables.is_on("fleet_reads_only"),
-              "record_changes": variables.is_on("fleet_record_changes"), "workloads": variables.is_on("fleet_audit"),
-              "floating_ips": _read(variables, "calico_nat_floating_ip_enabled", is_optional=True) or False}
-    if variables.is_on("fleet_of_saves"):
-        # A support bundle may lack objects. It must not become the state that the next apply is compared with.
-        values.update(dest=f"{values['dest']}-of-saves", allow_empty=True, max_service_loss_percent=100)
-    given = _named_options(variables)
-    return Options({**values, **given.values}, {**_SOURCE_VARIABLES, **given.variables})
+def node_options(module: str, variables: Variables) -> Options:
+    """Return the options that the role ``node`` passes to a module."""
+    return _options_in_role(module, {}, variables, is_node=True)
+
+
+def _options_in_role(module: str, arguments: Mapping[str, Any], variables: Variables, is_node: bool) -> Options:
+    given = _role_options(module, variables, is_node)
+    options = Options({**arguments, **given.values}, given.variables)
+    options.values.pop("exclusive", None)
+    if is_node:
+        _warn_about_state_dirs(module, variables)
+    if is_node and module in CALICO_MODULES and (mode := _proxy_mode(variables)):
+        options.values["kube_proxy_mode"] = mode
+    options.values.update(kubespray_options(options.values, variables.get))
+    return options
+
+
+def snapshot_options(arguments: Mapping[str, Any], variables: Variables) -> Options:
+    """Return the options of ``cluster_snapshot`` in a playbook: ``arguments``, and what the user's variables say."""
+    given = _with_a_value({option: _read(variables, name, is_optional=True)
+                           for option, name in _SNAPSHOT_VARIABLES.items()})
+    return Options({**arguments, **given}, {**_SOURCE_VARIABLES, **_SNAPSHOT_VARIABLES})
 
 
 def audit_options(module: str, variables: Variables) -> Options:
@@ -263,21 +269,3 @@ def _warn_about_state_dirs(module: str, variables: Variables) -> None:
         if path not in (None, shared, harmless) and name not in variables.extra:
             Display().warning(f"{name}: {path} is ignored, because modules, guard and node agent must share one "
                               "directory. Set node_state_dir instead")
-
-
-def _add_playbook_options(module: str, options: Options, playbook: Mapping[str, Any]) -> None:
-    """Add what the playbooks plan and apply require, whatever the variables of the roles say."""
-    values, names = options
-    if playbook.get("guard"):
-        if values.get("guard"):
-            Display().warning(f"{names['guard']}: {values['guard']} is ignored, because this playbook arms its own "
-                              "guard. To use yours, set nodenet_commit_confirm: false")
-        values["guard"] = playbook["guard"]
-    if playbook.get("show_effects"):
-        values["refuse"] = []
-    elif playbook.get("refuse"):
-        if not values.get("refuse"):
-            names["refuse"] = "nodenet_refuse"
-        values["refuse"] = [*check_type_list(values.get("refuse") or []), *check_type_list(playbook["refuse"])]
-    if playbook.get("review") and module == KUBE_PROXY:
-        values["review"] = True

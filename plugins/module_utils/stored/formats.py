@@ -62,7 +62,8 @@ RUNTIME_RECORD = Format("runtime record")
 CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict], key="nodenet_format")
 
 # Only on the controller.
-PLAN = Format("plan", [partial(_from_version_1, "plan")], key="plan_format")
+#: Version 3 adds ``losses``. An older plan counts as one that has shown none.
+PLAN = Format("plan", [partial(_from_version_1, "plan"), lambda old: {**old, "losses": {}}], key="plan_format")
 #: Version 2 adds the summaries of the nodes.
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}], key="verify_format")
 LAST_SERVICES = Format("services of the last snapshot")

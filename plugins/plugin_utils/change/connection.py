@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Turns a lost connection into the failure of a task, which a rescue section can handle."""
+"""Handles the connection to a node whose rules change."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure
+from ansible.plugins.connection import ConnectionBase
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE
 
 
@@ -20,3 +21,10 @@ def failing_if_lost(run: Callable[[], dict[str, Any]], variables: Mapping[str, A
         if not variables.get("fleet_applying"):
             raise
         return {"failed": True, "msg": f"{UNREACHABLE}: {error.message}", "unreachable_node": True}
+
+
+def reconnect(connection: Any) -> None:
+    """Close a connection: only a new one proves that the node can still be reached after a change."""
+    # A plugin that does not override reset() connects anew for every command.
+    if type(connection).reset is not ConnectionBase.reset:
+        connection.reset()

@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import LOSSES, unshown_losses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.objects import fixed_part, unreviewed_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import unreviewed
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
@@ -53,6 +54,22 @@ class EnforcedPlan:
         # Modules that are not in the plan must not change anything.
         return "; ".join(f"{name}: expect_plan: the node or the input has changed since the plan"
                          for name, one in results.items() if one.get("plan_sha256", "") not in ("", hashes.get(name)))
+
+    def loss_problem(self, host: str, results: Mapping[str, Mapping[str, Any]]) -> str:
+        """Compare the connections that the modules would drop or reject with those that the plan has shown."""
+        texts = [text for name, result in results.items() for text in unshown_losses(
+            self._shown_losses(host, name), result.get("traffic"),
+            result.get("plan_sha256") == self._plan["hosts"][host].get(name))]
+        if not texts:
+            return ""
+        return f"nodenet_strict: {self._name} did not show these lost connections: {first_of(texts, '; ')}"
+
+    def unshown_effects(self, host: str, module: str) -> list[str]:
+        """Return the effects ``dropped`` and ``rejected``, as far as the plan has shown none for a module."""
+        return [effect for effect in LOSSES if effect not in self._shown_losses(host, module)]
+
+    def _shown_losses(self, host: str, module: str) -> Mapping[str, list[str]]:
+        return dict(self._plan["losses"].get(host, {}).get(module, {}))
 
 
 def _unreviewed(review: Mapping[str, Any], host: str, hashes: Mapping[str, str],

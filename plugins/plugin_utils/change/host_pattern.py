@@ -53,6 +53,16 @@ def ignored_pattern(variables: Variables, task: Any) -> str:
     return ""
 
 
+def check_variables(variables: Variables, task: Any) -> None:
+    """Raise ``ValueError`` in the task of the first host, if the run would change hosts that the user has left out."""
+    if variables.get("inventory_hostname") != variables.get("ansible_play_hosts_all")[0]:
+        return
+    variables.check_nested()
+    problem = ignored_pattern(variables, task)
+    if problem:
+        raise ValueError(f"{problem}. No node was changed")
+
+
 def _inventory(groups: Mapping[str, Sequence[str]]) -> InventoryManager:
     inventory = InventoryManager(DataLoader(), parse=False)
     for group, hosts in groups.items():

@@ -1,16 +1,28 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Checks the variable ``nodenet_probes``."""
+"""Checks the variable ``nodenet_probes``, and converts a probe to the call of a module."""
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
-from typing import Any
+from typing import Any, NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
 
-_KINDS = ("command", "tcp", "url")
+#: What messages call each kind.
+KINDS = {"command": "command", "tcp": "TCP connection", "url": "HTTP request"}
+_REPEATS = {"retries": 3, "delay": 2}
+
+
+class ProbeCall(NamedTuple):
+    """How one of Ansible's modules runs a probe."""
+
+    module: str
+    arguments: dict[str, Any]
+    attempts: int
+    #: Seconds between two attempts.
+    delay: float
 
 
 def probe_steps(probes: Any) -> Iterator[dict[str, Any]]:
@@ -19,10 +31,29 @@ def probe_steps(probes: Any) -> Iterator[dict[str, Any]]:
         raise ValueError(f"nodenet_probes: {short_repr(probes)} is not a list")
     for index, probe in enumerate(probes):
         where = f"nodenet_probes[{index}]"
-        if not isinstance(probe, Mapping) or "name" not in probe or probe.keys().isdisjoint(_KINDS):
-            raise ValueError(f"{where}: {short_repr(probe)} needs a name and one of {', '.join(_KINDS)}")
+        if not isinstance(probe, Mapping) or "name" not in probe or probe.keys().isdisjoint(KINDS):
+            raise ValueError(f"{where}: {short_repr(probe)} needs a name and one of {', '.join(KINDS)}")
         if probe.get("from", "node") not in ("node", "controller"):
             raise ValueError(f"{where}.from: {short_repr(probe['from'])} is neither node nor controller")
         if "tcp" in probe and not (isinstance(probe["tcp"], Mapping) and probe["tcp"].keys() >= {"host", "port"}):
             raise ValueError(f"{where}.tcp: {short_repr(probe['tcp'])} needs host and port")
-        yield from ({"position": index, "kind": kind} for kind in _KINDS if kind in probe)
+        for key in _REPEATS:
+            if not str(probe.get(key, 0)).replace(".", "", 1).isdecimal():
+                raise ValueError(f"{where}.{key}: {short_repr(probe[key])} is not a number of 0 or more")
+        yield from ({"position": index, "kind": kind} for kind in KINDS if kind in probe)
+
+
+def call_of(probe: Mapping[str, Any], kind: str) -> ProbeCall:
+    """Return the call for one kind of a valid probe."""
+    retries, delay = (float(probe.get(key, default)) for key, default in _REPEATS.items())
+    if kind == "tcp":
+        host, port = probe["tcp"]["host"], probe["tcp"]["port"]
+        # This module repeats by itself.
+        return ProbeCall("ansible.builtin.wait_for", {
+            "host": host, "port": port, "timeout": max(1, int(retries * delay)), "connect_timeout": 2,
+            "msg": f"no connection to {host} port {port}"}, 1, 0)
+    if kind == "url":
+        return ProbeCall("ansible.builtin.uri", {
+            "url": probe["url"], "timeout": 5, "status_code": probe.get("status_code", 200),
+            "validate_certs": probe.get("validate_certs", True)}, int(retries) + 1, delay)
+    return ProbeCall("ansible.builtin.command", {"argv": probe["command"]}, int(retries) + 1, delay)

@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane 
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, Names
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import shown_losses
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import change_keys, stored_review
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.endpoints import (
@@ -122,6 +123,8 @@ class Fleet:
     warnings: dict[str, list[str]] = field(default_factory=dict)
     #: The ``plan_sha256`` of each module, by host.
     hashes: dict[str, dict[str, str]] = field(default_factory=dict)
+    #: The dropped and rejected connections that the plan shows, by host, module and effect.
+    losses: dict[str, dict[str, dict[str, list[str]]]] = field(default_factory=dict)
     #: What a plan for current endpoints stores: the review of each module by host, and the changes that they refer to.
     reviews: dict[str, dict[str, Any]] = field(default_factory=dict)
     reviewed_changes: dict[str, list[str]] = field(default_factory=dict)
@@ -160,6 +163,8 @@ def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str]) -
         group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)))
         group.hosts.append(host)
         fleet.hashes[host] = {module.name: module.plan_sha256 for module in modules}
+        if losses := {module.name: shown for module in modules if (shown := shown_losses(module.traffic))}:
+            fleet.losses[host] = losses
         if all(module.review for module in modules):
             fleet.reviews[host] = {one.name: stored_review(one.review, fleet.reviewed_changes) for one in modules}
             group.modules = [_add_review(fleet, host, *pair) for pair in zip(group.modules, modules)]

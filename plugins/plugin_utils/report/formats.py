@@ -91,7 +91,7 @@ def warnings_section(warnings: Mapping[str, Sequence[str]]) -> list[str]:
 
 def plan_data(fleet: Fleet) -> dict[str, Any]:
     """Return the content of ``plan.json``."""
-    return {"hosts": fleet.hashes, "failed": fleet.failed, "groups": group_data(fleet),
+    return {"hosts": fleet.hashes, "losses": fleet.losses, "failed": fleet.failed, "groups": group_data(fleet),
             "warnings": [{"text": text, "hosts": hosts}
                          for text, hosts in {**first_warnings(fleet), **fleet.warnings}.items()]}
 

@@ -45,7 +45,7 @@ def read_plan(path: str) -> dict[str, Any]:
     if not isinstance(stored, dict) or PLAN.key not in stored:
         raise StateError(f"{path} is not a plan: it has no {PLAN.key}. Use the plan.json that plan.yml has written")
     plan = PLAN.read(stored, path)
-    for key in ("snapshot", "hosts"):
+    for key in ("snapshot", "hosts", "losses"):
         if not isinstance(plan.get(key), dict):
             raise StateError(f"{path} is damaged: {key} is {short_repr(plan.get(key))}")
     review = plan.get("review")

@@ -1,0 +1,59 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The two tasks of apply.yml that compare all nodes with the plan before the first one changes."""
+
+from __future__ import annotations
+
+import json
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import check_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.host_notes import HostNotes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import TIMED_OUT
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.step import INPUT_ERRORS, Step
+
+#: The outcome and the reason for each host that was compared. The reason is empty if the host is as planned.
+_COMPARED = HostNotes("compared")
+
+
+class ActionModule(Step):
+    """With ``window``, compare one node. Without it, fail unless all nodes are as planned."""
+
+    ARGUMENTS = {"window": {"type": "dict"}, "cluster": {"type": "str", "default": ""}}
+
+    def step(self, window: dict[str, Any] | None, cluster: str) -> dict[str, Any]:
+        """Return a task as skipped if its node is not as planned. The table shows the reason."""
+        if window is None:
+            return self._judge_all()
+        try:
+            _results, failure = check_node(self.host, NodeModules(self, self.variables, cluster),
+                                           Window(window, bool(self._task.check_mode)))
+        except INPUT_ERRORS as error:
+            failure = {"failed": True, "msg": str(error)}
+        outcome = outcomes.FAILED if TIMED_OUT.get(self.host) else outcomes.REFUSED
+        if failure and failure.get("unreachable_node"):
+            outcome = outcomes.UNREACHABLE
+        _COMPARED.add(self.host, json.dumps([outcome, error_of(failure or {})]))
+        return {"skipped": bool(failure)}
+
+    def _judge_all(self) -> dict[str, Any]:
+        compared = _COMPARED.all()
+        _COMPARED.clear()
+        groups: dict[tuple[str, str], list[str]] = {}
+        for host in self.variables.get("ansible_play_hosts_all"):
+            outcome, problem = outcomes.FAILED, "its variables are invalid, see the error above"
+            if host in compared:
+                outcome, problem = json.loads(compared[host])
+            if problem:
+                groups.setdefault((outcome, problem), []).append(host)
+        if not groups:
+            return {}
+        return {"failed": True, "outcomes": [[*outcome, hosts] for outcome, hosts in groups.items()],
+                "msg": f"{compact_hosts([host for hosts in groups.values() for host in hosts])}: not as planned, the "
+                       "table shows the reason. No node was changed. Run plan.yml again and review the new plan"}

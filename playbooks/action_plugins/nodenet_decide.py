@@ -1,0 +1,63 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The task of apply.yml that determines the changes of one node, and fails if they are not allowed."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible.utils.display import Display
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change import runs
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import check_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules, failure_of, task_result
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import IGNORED_BY_FOLLOW
+from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import NEWER_PYTHON
+from ansible_collections.metal.nodenet.plugins.plugin_utils.step import Step
+
+
+class ActionModule(Step):
+    """Run the modules in check mode, and compare their results with the plan."""
+
+    _requires_connection = True
+    ARGUMENTS = {"window": {"type": "dict", "required": True}, "cluster": {"type": "str", "default": ""},
+                 "run_id": {"type": "str", "required": True}, "dir": {"type": "str", "required": True},
+                 "selects_objects": {"type": "bool", "default": False}}
+
+    def step(self, **arguments: Any) -> dict[str, Any]:
+        """Return ``changes``, the modules that must write, ``probes``, and ``python`` if Ansible needs a newer one."""
+        window = Window(arguments["window"], bool(self._task.check_mode))
+        modules = NodeModules(self, self.variables, arguments["cluster"])
+        results, failure = check_node(self.host, modules, window)
+        changes = [name for name, result in results.items() if result.get("changed")]
+        # The rules may be right only until the guard of another run expires. Arming finds that guard, too.
+        may_be_guarded = window.has_guard and not changes
+        if not failure and (may_be_guarded or arguments["selects_objects"]):
+            failure = _check_status(modules, may_be_guarded, arguments["selects_objects"])
+        if failure:
+            return failure
+        if changes and window.has_guard and not self._task.check_mode:
+            self._note_run(arguments["dir"], arguments["run_id"])
+        python = next((result[NEWER_PYTHON] for result in results.values() if NEWER_PYTHON in result), "")
+        return {**task_result(results, modules.facts), "changes": changes, "probes": window.probes, "python": python}
+
+    def _note_run(self, folder: str, run_id: str) -> None:
+        try:
+            runs.save_last_run(folder, run_id, self.host)
+        except OSError as error:
+            Display().warning(f"nodenet_dir: the run cannot be noted in {folder}: {error.strerror}. A rollback with "
+                              "--limit must name it in nodenet_rollback_run")
+
+
+def _check_status(modules: NodeModules, refuses_guard: bool, selects_objects: bool) -> dict[str, Any] | None:
+    result = modules.guard({"state": "gathered"})
+    if result.get("failed"):
+        return failure_of("commit_guard", result)
+    guard = result["status"]["guard"]
+    if selects_objects and result["status"].get("follow"):
+        Display().warning(IGNORED_BY_FOLLOW)
+    if guard and refuses_guard:
+        return {"failed": True, "msg": f"the node has the desired rules, but it is guarded by run {guard['run_id']}. "
+                                       f"Unless that run is confirmed, the node rolls back at {guard['deadline']}"}
+    return None

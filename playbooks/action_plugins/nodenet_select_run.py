@@ -1,0 +1,44 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The task of rollback.yml that chooses what each node undoes."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes, runs
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import rollback_command
+from ansible_collections.metal.nodenet.plugins.plugin_utils.step import Step
+
+
+class ActionModule(Step):
+    """Find the run in the histories of all nodes."""
+
+    ARGUMENTS = {"run": {"type": "str", "required": True}, "dir": {"type": "str", "required": True},
+                 # The variable in which each host has the status from commit_guard.
+                 "status_variable": {"type": "str", "required": True}}
+
+    def step(self, **arguments: Any) -> dict[str, Any]:
+        """Return ``choices``, with the run of each host, and ``notes`` for the end of the output."""
+        value, hostvars = self.variables.get, self.variables.raw["hostvars"]
+        hosts, read = value("ansible_play_hosts_all"), value("ansible_play_hosts")
+        fleet = runs.FleetRuns({host: hostvars[host][arguments["status_variable"]] for host in read})
+        selected, notes = arguments["run"], []
+        try:
+            if selected == runs.NEWEST:
+                left_out = set(value("groups")["all"]) - set(hosts) if value("ansible_limit") else set()
+                selected = fleet.newest(set(hosts) - set(read),
+                                        runs.last_run_on(arguments["dir"], left_out) if left_out else "")
+                notes.append(f"The newest run{' within --limit' if left_out else ''} is {fleet.describe(selected)}.")
+            choices = fleet.choose(selected)
+        except runs.SelectionError as error:
+            notes = [f"{error} No node was changed."]
+            if error.run_id:
+                target = "the last change of each node" if error.run_id == runs.LAST_PER_NODE else "that run"
+                notes += [f"To undo {target}:", f"  {rollback_command(error.run_id)}"]
+            return {"failed": True, "msg": "\n".join(notes), "notes": notes,
+                    "outcomes": [[outcomes.NOT_REACHED, "", list(read)]]}
+        if not any(choice.undo for choice in choices.values()):
+            notes.append("There is nothing to roll back. To undo an earlier run, name it in nodenet_rollback_run.")
+        return {"choices": {host: choice._asdict() for host, choice in choices.items()}, "notes": notes}

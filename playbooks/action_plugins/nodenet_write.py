@@ -1,0 +1,60 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The task of apply.yml that arms the guard of one node and writes its rules."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from ansible.errors import AnsibleError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import reconnect
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import (
+    Demands,
+    NodeModules,
+    failure_of,
+    task_result,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.diff import with_explained_diff
+from ansible_collections.metal.nodenet.plugins.plugin_utils.step import Step
+
+
+class ActionModule(Step):
+    """Do both in one task, so that a guard does not run while its node waits for the others of the batch."""
+
+    _requires_connection = True
+    ARGUMENTS = {"window": {"type": "dict", "required": True}, "cluster": {"type": "str", "default": ""},
+                 "run_id": {"type": "str", "required": True}}
+
+    def step(self, window: dict[str, Any], cluster: str, run_id: str) -> dict[str, Any]:
+        """Return the diffs of all modules. ``armed`` is the run whose guard is armed, also after a failure."""
+        settings = Window(window, bool(self._task.check_mode))
+        modules = NodeModules(self, self.variables, cluster)
+        unshown = {}
+        if settings.is_strict and settings.plan:
+            unshown = {name: settings.plan.unshown_effects(self.host, name) for name in modules.names()}
+        armed = ""
+        if settings.has_guard:
+            result = modules.guard({"state": "armed", "run_id": run_id, "timeout": settings.guard_timeout},
+                                   {"timeout": "nodenet_commit_confirm_timeout"})
+            if result.get("failed"):
+                return failure_of("commit_guard", result)
+            armed = run_id
+        demands = Demands(only_checks=False, guard=armed, refuse=settings.refuse, unshown=unshown)
+        try:
+            return {**self._write(modules, demands), "armed": armed}
+        except AnsibleError as error:
+            return {"failed": True, "msg": error.message, "armed": armed}
+
+    def _write(self, modules: NodeModules, demands: Demands) -> dict[str, Any]:
+        results: dict[str, dict[str, Any]] = {}
+        for name, result in modules.run(demands):
+            results[name] = result
+            if result.get("failed"):
+                return {**failure_of(name, result), **task_result(results, modules.facts)}
+        # The next task then proves that new connections work.
+        reconnect(self._connection)
+        changes = [name for name, result in results.items() if result.get("changed")]
+        diff = [entry for result in results.values() for entry in with_explained_diff(result).get("diff") or ()]
+        return {**task_result(results, modules.facts), "changed": bool(changes), "changes": changes, "diff": diff}
