@@ -40,7 +40,8 @@ def with_endpoints(*addresses: list[str]) -> dict[str, Any]:
     """Return a cluster with one service for each list of endpoints."""
     objects = cluster([], services=len(addresses))
     objects["items"] = [item for item in objects["items"] if item["kind"] != "EndpointSlice"] + [
-        endpoint_slice(*endpoints, name=f"web{at}-a", service_name=f"web{at}") for at, endpoints in enumerate(addresses)]
+        endpoint_slice(*endpoints, name=f"web{at}-a", service_name=f"web{at}")
+        for at, endpoints in enumerate(addresses)]
     return objects
 
 
