@@ -1,12 +1,17 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The task that reports the results of all nodes. It has the options and the result of ``plan_report``."""
+"""The task that reports the results of all nodes. It has the options and the result of ``plan_report``.
+
+Further options: ``survey`` is the directory with the results of real connections. ``publish`` passes the report on to
+``merge_reports.yml``. ``window`` is the first argument of ``describe_window``.
+"""
 
 from __future__ import annotations
 
 from typing import Any
 
+from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
@@ -17,6 +22,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.client im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_host
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.window import describe_window, host_values
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
 
 
@@ -36,8 +42,11 @@ class ActionModule(ActionBase):
         if problem:
             Display().warning(problem)
         arguments = dict(self._task.args)
-        if survey := (variables.get("fleet_round") or {}).get("survey"):
+        survey, publishes, window = (arguments.pop(name) for name in ("survey", "publish", "window"))
+        if survey:
             arguments["snapshot"] = {**arguments["snapshot"], "survey": survey}
+        if not boolean(arguments["audit"]) and not boolean(arguments["readiness"]):
+            arguments["window"] = describe_window(window, arguments["hosts"], host_values(variables))
         # A node can also hang after its result is recorded, as during real connections.
         results = results_folder(arguments.get("results_dir", ""))
         arguments["errors"] = {host: message for host, message in TIMED_OUT.all().items()
@@ -45,7 +54,7 @@ class ActionModule(ActionBase):
         report = run_action(self, "plan_report", arguments, variables.raw)
         if "plan_json" in report:
             show(printable(f"Review {report['html']}, then pass {report['plan_json']} to apply.yml as nodenet_plan"))
-        if variables.is_on("fleet_publishes"):
+        if boolean(publishes):
             # This is the result of the module set_stats. merge_reports.yml reads it.
             report["ansible_stats"] = {"data": report["stats"], "per_host": False, "aggregate": False}
         return report

@@ -26,8 +26,8 @@ options:
     description:
       - Name of this node in the cluster. By default, the name that the running Felix uses, or the host name in lower
         case.
-      - If no Node has that name, the inventory's name and C(ansible_host) of the host select the Node, see
-        O(node_candidates). They also do so if this option only repeats the inventory's name.
+      - If no Node has that name, the inventory's name and C(ansible_host) of the host select the Node, with or
+        without a domain, or by address. They also do so if this option only repeats the inventory's name.
     type: str
   rule_hashes:
     description:

@@ -99,6 +99,8 @@ options:
         writes, and in check mode too. Without this option, RV(traffic) in check mode shows the effects of a plan.
       - V(dropped), V(rejected) and V(untranslated) - an endpoint got the connections before, or they were forwarded.
         Now they are dropped, rejected, or keep a destination that no rule translates.
+      - V(unblocked) - connections to service addresses that nothing serves were dropped or rejected before. Now the
+        node forwards them, so that they can loop between node and router.
       - V(unmasqueraded) and V(masqueraded) - the receiver sees another source address than before.
       - V(endpoints) - other endpoints get the connections, or in other proportions.
       - V(delivered) - connections arrive that were dropped, rejected or not translated before.
@@ -108,7 +110,8 @@ options:
         is used up, the module also fails before it writes.
     type: list
     elements: str
-    choices: [dropped, rejected, untranslated, unknown, unmasqueraded, masqueraded, endpoints, delivered, refused]
+    choices: [dropped, rejected, untranslated, unknown, unmasqueraded, unblocked, masqueraded, endpoints, delivered,
+              refused]
     default: []
   saves:
     description:
@@ -216,6 +219,10 @@ stale_flows:
   elements: dict
   sample: [{family: ipv4, protocol: udp, destinations: [10.96.0.10], port: 53, service: 'kube-system/dns:dns',
             reason: 'endpoints removed: 10.244.1.5 port 5353', kept_endpoints: ['10.244.2.7:5353']}]
+is_node:
+  description: Always V(false). The host gets rules all the same, as a node without pods.
+  returned: if O(cluster) has Nodes, and none of them is this host
+  type: bool
 remembered:
   description: Whether the configuration that is saved on the node has changed.
   returned: with O(remember=true)
@@ -227,6 +234,8 @@ traffic:
       effect, see O(refuse).
     - C(changes) has the first 100 changes, the most harmful effect first. The C(subject) of a change is its service,
       or a text such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
+    - In C(before) and C(after), C(masqueraded) is true if all these connections get a new source address. If only some
+      do, C(masqueraded_from) names their clients.
     - C(complete) is false if there may be more changes, also if C(count) is 0. C(unfinished) then has the reason. The
       plan affects more than 200 destinations, the budget is used up, or too many rules cannot be evaluated.
   returned: in check mode, if something changes

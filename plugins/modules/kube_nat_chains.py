@@ -85,8 +85,8 @@ options:
       - Name of this node in the cluster. Endpoints on this node are local endpoints, which some traffic policies prefer
         or require.
       - By default, the host name in lower case, as in kube-proxy.
-      - If no Node has that name, the inventory's name and C(ansible_host) of the host select the Node, see
-        O(node_candidates). They also do so if this option only repeats the inventory's name.
+      - If no Node has that name, the inventory's name and C(ansible_host) of the host select the Node, with or
+        without a domain, or by address. They also do so if this option only repeats the inventory's name.
     type: str
   node_labels:
     description:

@@ -98,6 +98,12 @@ options:
         and C(services), as M(metal.nodenet.cluster_snapshot) returns them.
     type: dict
     default: {}
+  window:
+    description:
+      - What C(plan.md) and C(plan.html) say about the change window, such as its probes. Each key is a subject, and its
+        value is a list of lines.
+    type: dict
+    default: {}
   details:
     description:
       - Also name the chains and sets that change in the table of a plan.

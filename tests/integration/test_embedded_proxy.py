@@ -53,7 +53,7 @@ def listening(node, title, port, *arguments, root_files=""):
 def test_beside_cilium_only_a_running_proxy_must_have_rules(cilium, title):
     with listening(cilium, title, KUBELET), listening(cilium, "cilium-agent", 10256):
         disabled = audit_live(cilium, ITEMS, **OPTIONS)
-    assert "Cilium is running" in disabled["not_compared"]
+    assert "Cilium is or was in use" in disabled["not_compared"]
     assert not disabled["changed"]
     with listening(cilium, title, 10256):
         flushed = audit_live(cilium, ITEMS, **OPTIONS)

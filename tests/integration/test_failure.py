@@ -273,4 +273,4 @@ def test_a_kube_proxy_in_another_network_namespace_does_not_matter(kube_proxy: N
 
 def test_kube_proxy_in_ipvs_mode_is_found_by_its_interface(nft_node: Node) -> None:
     nft_node.add_interface("kube-ipvs0", [])
-    assert "IPVS mode is running on this node (interface kube-ipvs0)" in nft_node.module(**CLUSTER)["msg"]
+    assert "IPVS mode is or was in use on this node (interface kube-ipvs0)" in nft_node.module(**CLUSTER)["msg"]

@@ -37,7 +37,8 @@ def address_names(before: RuleSet, after: RuleSet, pools: Sequence[Pool] = ()) -
             for addresses, cidr in cidrs.items()]
     externals = dict(_in_chain(both, "nat", names.FIP_SNAT, _hairpins))
     others = [AddressName(union(_members(both, (names.ALL_HOSTS,))), "the nodes"),
-              *_of_chain(both, "filter", names.CIDR_BLOCK, "blocked range"),
+              *(name._replace(is_service_range=True)
+                for name in _of_chain(both, "filter", names.CIDR_BLOCK, "blocked range")),
               *_of_chain(both, "nat", names.FIP_DNAT, "floating IP"),
               *(AddressName(addresses, pod, f"floating IP {externals[pod]}, pod")
                 for addresses, pod in _networks(externals).items())]

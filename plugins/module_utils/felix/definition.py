@@ -10,6 +10,7 @@ from functools import partial
 from typing import Any, TypeVar
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
+from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.dataplane import observed_dataplane
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.state import render_state
 from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager, dataplane_of, nftables_part
@@ -34,4 +35,5 @@ def calico_module(name: str, options: type[_Options],
 
     return ModuleDefinition(name, options, (absent_rules(IPV4).table,), build,
                             lambda family: render_state(absent_rules(family)), partial(detect, absent_rules),
-                            absent_part=lambda family: nftables_part(absent_rules(family)), **fields)
+                            absent_part=lambda family: nftables_part(absent_rules(family)),
+                            observed_changes=partial(observed_dataplane, absent_rules), **fields)

@@ -50,7 +50,7 @@ def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState) -> D
     states = _States(manager, options)
     others, name_addresses = partial(_other_programs, options, node), partial(address_names, pools=manager.pools)
     iptables = IptablesDataplane(states.desired_state, states.absent_state, others, states.warnings,
-                                 address_names=name_addresses)
+                                 address_names=name_addresses, nftables_tables=(names.TABLE, names.PROXY_TABLE))
     is_both = replaces_other_dataplane(options, node)
     if not options.nftables and not is_both:
         return iptables._replace(stale_flows=manager.stale_flows[0]) if manager.stale_flows else iptables

@@ -9,6 +9,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model impo
 
 #: The table in nftables, in both address families.
 TABLE = "calico"
+#: The table of kube-proxy in nftables mode.
+PROXY_TABLE = "kube-proxy"
 
 # chains in nat
 PREROUTING = "cali-PREROUTING"

@@ -1,11 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Reads all rules of a node that a trace can evaluate, except those in tables of nftables."""
+"""Reads all rules of a node that a trace can evaluate."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable
+from contextlib import suppress
 from typing import TYPE_CHECKING
 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
@@ -14,7 +15,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE, NftTable
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
@@ -34,6 +35,17 @@ def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = ())
         tables, native = {}, {}
     return RuleSet(family, tables, Addresses.of_node(node, family, addresses), lambda name: node.all_sets().get(name),
                    native=native)
+
+
+def nftables_tables(node: NodeState, family: str, names: Iterable[str]) -> dict[str, NftTable]:
+    """Return those of these tables of nftables that the node has, and that its ``nft`` can read."""
+    tables = {}
+    for name in names:
+        with suppress(NetfilterError):
+            table = node.table(family, name) if name in node.table_names() else None
+            if table:
+                tables[name] = table.without_clients()
+    return tables
 
 
 def native_parts(node: NodeState, family: str, backend: str = NFT) -> dict[str, NativePart]:

@@ -76,7 +76,10 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
     writes = changed and not options.check_mode
     others = () if options.takeover else other_programs()
     if others:
-        message = f"{describe(others)}. Stop it first, or set takeover: true."
+        if any(program.is_process for program in others):
+            message = f"{describe(others)}. Stop it first, or set takeover: true."
+        else:
+            message = f"{describe(others)}. Stop it first if it still runs. Then set takeover: true."
         if writes:
             raise NetfilterError(message)
         context.warnings.append(Finding(OTHER_PROGRAM, WARNING, "", (), 0, message, ""))

@@ -29,6 +29,7 @@ _SIGNS = {"+": "added", "~": "changed", "-": "removed"}
 _MAX_WIDTH = 40
 #: Number of chains and sets that a line of details names.
 _MAX_NAMES = 6
+WINDOW_NOTE = "The plan was made with these settings. Give apply the same inventory, limit and variables."
 _NO_NODE = ("not a Node of the cluster. Apply gives such a host rules like a node, or refuses it with nodenet_strict. "
             "Leave it out with nodenet_hosts, or set node_name if it is a node")
 
@@ -66,16 +67,17 @@ def format_summary(fleet: Fleet) -> str:
     return f"{nodes}: {len(fleet.changed_hosts)} to change, {unchanged} unchanged{failed}"
 
 
-def format_markdown(fleet: Fleet, about: Mapping[str, Any]) -> str:
+def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None) -> str:
     """Return the content of ``plan.md``.
 
-    These are the items of ``about``, the table, what changes for traffic, and one diff for each group of hosts.
+    These are the items of ``about``, the table, the lines of ``window`` by subject, what changes for traffic, and one
+    diff for each group of hosts.
     """
     lines = ["# Plan", "", format_summary(fleet) + ".", ""]
     for text, hosts in first_warnings(fleet).items():
         lines += [f"> **Warning:** {as_text(compact_hosts(hosts))}: {as_text(text)}.", ""]
     lines += [*bullets(f"{name}: {value}" for name, value in about.items()), "", *table(_HEADER, _rows(fleet)),
-              *_traffic(fleet), *warnings_section(fleet.warnings)]
+              *_window(window or {}), *_traffic(fleet), *warnings_section(fleet.warnings)]
     for group in fleet.groups:
         if group.changed:
             lines += ["", f"## {as_text(compact_hosts(group.hosts))}", *_group_diff(group)]
@@ -103,6 +105,18 @@ def group_data(fleet: Fleet) -> list[dict[str, Any]]:
                                        "plan_sha256": module.plan_sha256, "chains": module.changed_names()}
                          for module in group.modules}}
             for group in fleet.groups]
+
+
+def _window(window: Mapping[str, Sequence[str]]) -> list[str]:
+    if not window:
+        return []
+    items = []
+    for subject, lines in window.items():
+        if len(lines) == 1:
+            items += bullets([f"{subject}: {lines[0]}"])
+        else:
+            items += [*bullets([f"{subject}:"]), *(f"  {item}" for item in bullets(lines))]
+    return section("Change window", [WINDOW_NOTE, "", *items])
 
 
 def _traffic(fleet: Fleet) -> Iterator[str]:

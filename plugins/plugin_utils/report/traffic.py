@@ -34,6 +34,8 @@ class Outcome(NamedTuple):
     pod: str = ""
     #: What connections that keep their destination are called, such as ``forwarded``; empty for the usual term.
     label: str = ""
+    #: The clients whose source address is replaced, if that of others is not.
+    masqueraded_from: str = ""
 
 
 class Change(NamedTuple):
@@ -90,16 +92,17 @@ class View(NamedTuple):
 #: A plan will have these effects.
 PLAN = View(
     effects={"dropped": "dropped", "rejected": "rejected", "untranslated": "no longer translated",
-             "unmasqueraded": "no longer masqueraded", "unknown": "cannot be predicted", "endpoints": "other endpoints",
-             "masqueraded": "masqueraded", "delivered": "delivered", "refused": "refused in another way"},
-    harmful=("dropped", "rejected", "untranslated", "unmasqueraded"),
+             "unmasqueraded": "no longer masqueraded", "unblocked": "no longer blocked",
+             "unknown": "cannot be predicted", "endpoints": "other endpoints", "masqueraded": "masqueraded",
+             "delivered": "delivered", "refused": "refused in another way"},
+    harmful=("dropped", "rejected", "untranslated", "unmasqueraded", "unblocked"),
     before="before", after="after", added="added", removed="removed", unchanged="No change for traffic")
 #: An audit compares with the desired state. Connections that would be delivered after a repair do not work now.
 AUDIT = View(
     effects={"delivered": "not delivered", "masqueraded": "not masqueraded", "endpoints": "wrong endpoints",
              "unknown": "cannot be predicted", "dropped": "not dropped", "rejected": "not rejected",
              "untranslated": "translated by mistake", "unmasqueraded": "masqueraded by mistake",
-             "refused": "refused in another way"},
+             "unblocked": "blocked by mistake", "refused": "refused in another way"},
     harmful=("delivered", "masqueraded"), before="current", after="desired", added="missing", removed="wrong",
     unchanged="No effect on traffic")
 
@@ -119,7 +122,8 @@ def _outcomes(entries: Iterable[Mapping[str, Any]] | None) -> tuple[Outcome, ...
     return tuple(Outcome(str(entry.get("result") or "unknown"), str(entry.get("endpoint") or ""),
                          float(entry.get("percent") or 0), bool(entry.get("masqueraded")),
                          tuple(map(str, entry.get("chains") or ())), str(entry.get("reason") or ""),
-                         str(entry.get("pod") or ""), str(entry.get("label") or ""))
+                         str(entry.get("pod") or ""), str(entry.get("label") or ""),
+                         str(entry.get("masqueraded_from") or ""))
                  for entry in entries or ())
 
 

@@ -125,7 +125,7 @@ def write_report(arguments: Mapping[str, Any], variables: Mapping[str, Any],
         if snapshot.get("calico"):
             _warn_about_calico(fleet, variables)
         fail_on = plan_fails_on(arguments["fail_on"])
-        paths = _write_plan(fleet, dest, snapshot, fail_on) if dest else {}
+        paths = _write_plan(fleet, dest, snapshot, fail_on, arguments["window"]) if dest else {}
     except (ReportError, StateError, OSError) as error:
         raise AnsibleActionFail(f"plan_report: {error}") from error
     table, summary = format_table(fleet, arguments["details"]), format_summary(fleet)
@@ -223,9 +223,12 @@ def _about(snapshot: dict[str, Any]) -> dict[str, str]:
             "versions": ", ".join(f"{name} {version}" for name, version in _versions().items())}
 
 
-def _write_plan(fleet: Fleet, folder: Path, snapshot: dict[str, Any], fail_on: Collection[str]) -> dict[str, str]:
+def _write_plan(fleet: Fleet, folder: Path, snapshot: dict[str, Any], fail_on: Collection[str],
+                given_window: Mapping[str, Any]) -> dict[str, str]:
     """Write the files of a plan, and return their paths as return values of the module."""
     about, review = _about(snapshot), {}
+    window = {str(subject): list(map(str, lines if isinstance(lines, list) else [lines]))
+              for subject, lines in given_window.items()}
     if fleet.reviews:
         about["endpoints"] = format_movement(fleet)
         modules = sorted({name for one in fleet.reviews.values() for name in one})
@@ -234,11 +237,11 @@ def _write_plan(fleet: Fleet, folder: Path, snapshot: dict[str, Any], fail_on: C
                             "modules": modules, "hosts": fleet.reviews, "changes": fleet.reviewed_changes}
     json_path, markdown_path = str(folder / "plan.json"), str(folder / "plan.md")
     PLAN.check_replaceable(json_path)
-    paths = _write_page(plan_page(fleet, about), folder, "plan.html")
+    paths = _write_page(plan_page(fleet, about)._replace(window=window), folder, "plan.html")
     write_plan(json_path, {"created": about["created"],
                            "snapshot": {key: snapshot.get(key) for key in ("sha256", "source", "path", "services")},
                            "versions": _versions(), **plan_data(fleet), **review})
-    write_private(markdown_path, format_markdown(fleet, about).encode())
+    write_private(markdown_path, format_markdown(fleet, about, window).encode())
     return {"plan_json": json_path, "plan_md": markdown_path, **paths,
             **_write_junit(folder, PLAN_REPORT, plan_cases(fleet, fail_on), about)}
 

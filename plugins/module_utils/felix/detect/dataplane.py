@@ -10,7 +10,7 @@ setting is Enabled or Disabled. Auto decides only for a node about which nothing
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
@@ -25,13 +25,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import DataplanePlan
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
 
-_PROXY_TABLE = "kube-proxy"
 _RULES = "rules on the node"
 _FIXED = {"enabled": NFTABLES, "disabled": IPTABLES}
 
@@ -67,6 +67,25 @@ def dataplane_with_rules(context: RunContext, absent: Sequence[ManagerRules]) ->
     except BackendError as error:
         return NFTABLES if error.missing and context.options.state == "absent" else IPTABLES
     return IPTABLES
+
+
+def observed_dataplane(absent_rules: Callable[[str], ManagerRules], options: CalicoOptions, node: NodeState,
+                       plans: Sequence[DataplanePlan]) -> dict[str, tuple[str, str]]:
+    """Return the old and the new dataplane if a run leaves the one that has the module's rules.
+
+    ``plans``: the plan for the new dataplane, and the removal from the other one, if the run may remove rules there.
+    """
+    if not any(plans) or not (options.nftables or names.TABLE in node.table_names()):
+        return {}
+    absent = [absent_rules(family) for family in FAMILIES]
+    present = {IPTABLES: in_iptables(RunContext(options, (), node), absent), NFTABLES: in_nftables(node, absent)}
+    before = [name for name, presence in present.items() if presence.of_module]
+    if before in ([], [plans[0].name]):
+        return {}
+    # Felix can leave rules behind in its old dataplane. A run that leaves them, too, switches nothing.
+    if len(before) > 1 and not any(plans[1:]):
+        return {}
+    return {"dataplane": (" and ".join(before), options.dataplane)}
 
 
 def _by_priority(options: CalicoOptions, context: RunContext, clues: Clues) -> Iterator[Setting | None]:
@@ -121,10 +140,10 @@ def _automatic(options: CalicoOptions, node: NodeState, clues: Clues) -> Setting
 
 
 def _has_proxy_chain(node: NodeState, family: str) -> bool:
-    if f"{NFT_FAMILIES[family]} {_PROXY_TABLE}" not in node.all_tables():
+    if f"{NFT_FAMILIES[family]} {names.PROXY_TABLE}" not in node.all_tables():
         return False
     # nft needs seconds to read the table of a large cluster.
-    if node.is_live and has_rules(NFT_FAMILIES[family], _PROXY_TABLE, "services"):
+    if node.is_live and has_rules(NFT_FAMILIES[family], names.PROXY_TABLE, "services"):
         return True
-    table = node.table(family, _PROXY_TABLE)
+    table = node.table(family, names.PROXY_TABLE)
     return bool(table and table.chains)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Sequence
+from contextlib import suppress
 
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.fixed_objects import UNALLOCATED
@@ -17,9 +18,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.m
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.observers import effective_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import address_set
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import known_pods
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import AddressName
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import KnownAddresses
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, single, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, network_ranges
 
 _NETWORKS = re.compile(r"daddr (?:\{ (.+?) \}|(\S+)) drop ")
 
@@ -66,9 +68,20 @@ def known_addresses(pods: Sequence[str], family: str, tables: Sequence[NftTable]
     """Return what the sets in tables of a family tell about addresses. ``pods``: the networks of pods."""
     cluster_ips, hairpin = ([table.sets[name].elements for table in tables if name in table.sets]
                             for name in (names.CLUSTER_IPS, names.HAIRPIN_CONNECTIONS))
-    known = known_pods(family, pods)._replace(virtual=_addresses(cluster_ips))
+    known = known_pods(family, pods)._replace(virtual=_addresses(cluster_ips), names=_service_ranges(tables))
     # Older versions have no set of connections from an endpoint to itself, which has only endpoints on this node.
     return known._replace(local_endpoints=_addresses(hairpin)) if hairpin else known
+
+
+def _service_ranges(tables: Sequence[NftTable]) -> list[AddressName]:
+    """Return the ranges in which the tables drop traffic to unused addresses. nft joins networks to ``FIRST-LAST``."""
+    ranges = []
+    for text in sorted({text for table in tables for text in service_cidrs(table)}):
+        # The rule can name a set instead.
+        with suppress(ValueError):
+            ends = [network_ranges(end) for end in text.split("-")]
+            ranges.append(AddressName((ends[0][0], ends[-1][-1]), text, "service range", is_service_range=True))
+    return ranges
 
 
 def _addresses(elements: Iterable[Iterable[str]]) -> Ranges:

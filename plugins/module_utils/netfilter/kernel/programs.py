@@ -30,11 +30,22 @@ class OtherProgram(NamedTuple):
         """The process id, if the program was recognised by it."""
         return self.sign.rpartition(" ")[2]
 
+    @property
+    def is_process(self) -> bool:
+        """Whether the program was recognised by its process, so that it certainly runs."""
+        return self.pid.isdigit()
+
 
 def describe(programs: Sequence[OtherProgram]) -> str:
-    """Return a sentence without its full stop: ``kube-proxy is running on this node (pid 812)``."""
+    """Return a sentence without its full stop: ``kube-proxy is running on this node (pid 812)``.
+
+    An interface or a table stays when its program ends.
+    """
     names = list(dict.fromkeys(program.name for program in programs))
     signs = ", ".join(program.sign for program in programs)
+    if not any(program.is_process for program in programs):
+        verb = "is or was" if len(names) == 1 else "are or were"
+        return f"{' and '.join(names)} {verb} in use on this node ({signs})"
     return f"{' and '.join(names)} {'is' if len(names) == 1 else 'are'} running on this node ({signs})"
 
 

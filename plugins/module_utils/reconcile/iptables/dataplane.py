@@ -49,6 +49,8 @@ class IptablesDataplane(NamedTuple):
     stale_flows: Callable[[Tables, DesiredState], list[FlowSelector]] = lambda _current, _desired: []
     #: Return readable titles for removed chains (name to rules) whose names are hashes.
     titles: Callable[[Mapping[str, Sequence[str]]], dict[str, str]] = lambda _removals: {}
+    #: The tables of nftables that the effects on traffic take into account, if the node has them.
+    nftables_tables: Sequence[str] = ()
     #: The networks of pods, if they are known.
     pods: Sequence[str] = ()
     #: Return what users call the addresses in the rules before and after a change.

@@ -31,7 +31,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.difference
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import FamilyState, PlannedChange
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import markers_of
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import native_parts
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import native_parts, nftables_tables
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import known_pods
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
@@ -94,11 +94,12 @@ class IptablesPlan:
             if change:
                 family = change.state.desired.family
                 changed_sets = _sets_after(change)
-                before = RuleSet(family, change.state.current.dump.tables,
+                beside = nftables_tables(self._node, family, self._dataplane.nftables_tables)
+                before = RuleSet(family, {**change.state.current.dump.tables, **beside},
                                  Addresses.of_node(self._node, family, self._dataplane.node_addresses),
                                  _find_set(self._node, change, {}),
                                  native=native_parts(self._node, family, change.state.current.tool.backend))
-                after = before.with_tables(change.tables_after,
+                after = before.with_tables({**change.tables_after, **beside},
                                            _find_set(self._node, change, changed_sets) if changed_sets else None)
                 yield RulesChange(before, after, changed_sets, known_pods(family, self._dataplane.pods)._replace(
                     names=self._dataplane.address_names(before, after)))

@@ -31,6 +31,8 @@ class AddressName(NamedTuple):
     kind: str = ""
     #: Addresses that are not mentioned as exceptions, because they have names of their own.
     optional: Ranges = ()
+    #: Whether these are service addresses, which no host has.
+    is_service_range: bool = False
 
 
 def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[AddressName]) -> str:

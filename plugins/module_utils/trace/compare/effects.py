@@ -17,8 +17,11 @@ if TYPE_CHECKING:
 DELIVERED, UNTRANSLATED, DROPPED, REJECTED, UNKNOWN = "delivered", "untranslated", "dropped", "rejected", "unknown"
 #: Other effects of a change. ``REFUSED``: connections are rejected that were dropped, or the reverse.
 UNMASQUERADED, MASQUERADED, ENDPOINTS, REFUSED = "unmasqueraded", "masqueraded", "endpoints", "refused"
+#: Connections to addresses that no host has are no longer dropped or rejected. They can loop.
+UNBLOCKED = "unblocked"
 #: All effects, the most harmful first.
-EFFECTS = (DROPPED, REJECTED, UNTRANSLATED, UNKNOWN, UNMASQUERADED, MASQUERADED, ENDPOINTS, DELIVERED, REFUSED)
+EFFECTS = (DROPPED, REJECTED, UNTRANSLATED, UNKNOWN, UNMASQUERADED, UNBLOCKED, MASQUERADED, ENDPOINTS, DELIVERED,
+           REFUSED)
 
 _RESULTS = {DROP: DROPPED, REJECT: REJECTED}
 #: Differences between shares that come from rounding in the kernel are smaller.
@@ -32,8 +35,8 @@ def result_of(outcome: Outcome) -> str:
     return DELIVERED if outcome.address else UNTRANSLATED
 
 
-def effects(before: Shares, after: Shares) -> tuple[str, ...]:
-    """Return the effects of a change, the most harmful first."""
+def effects(before: Shares, after: Shares, is_unused: bool = False) -> tuple[str, ...]:
+    """Return the effects of a change, the most harmful first. ``is_unused``: no host has the destination."""
 
     def grows(results: Iterable[str]) -> bool:
         old, new = (_share(shares, lambda one: result_of(one) in results) for shares in (before, after))
@@ -43,8 +46,11 @@ def effects(before: Shares, after: Shares) -> tuple[str, ...]:
     if not _loses(before, after) and found & {DROPPED, REJECTED}:
         found = found - {DROPPED, REJECTED} | {REFUSED}
     if grows((UNTRANSLATED,)):
-        # Connections that are no longer dropped arrive. Those that an endpoint got before do not.
-        found.add(DELIVERED if grows((UNTRANSLATED, DELIVERED)) else UNTRANSLATED)
+        if not grows((UNTRANSLATED, DELIVERED)):
+            # An endpoint got these connections before.
+            found.add(UNTRANSLATED)
+        else:
+            found.add(UNBLOCKED if is_unused else DELIVERED)
     if not found:
         found = _source_effects(before, after)
     if not found or (DELIVERED not in found and _endpoints(before) != _endpoints(after) and _endpoints(after)):

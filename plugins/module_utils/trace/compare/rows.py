@@ -23,6 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.differ
     compare_traffic,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effects import (
+    DELIVERED,
     EFFECTS,
     MASQUERADED,
     UNKNOWN,
@@ -49,6 +50,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     Ranges,
     complement,
     intersect,
+    subtract,
     union,
 )
 
@@ -108,9 +110,17 @@ def _rows(comparison: _Comparison, service_of: Callable[[str], str]) -> dict[_Ro
     """Return the changes by their texts. Those in one row differ only in the sources of the connections."""
     one, names = comparison.rules, comparison.rules.addresses.names
     found: dict[_Row, list[TrafficChange]] = {}
+    other_names = [name for name in names if not name.is_service_range]
+    service_addresses = union([one.addresses.virtual, *(name.addresses for name in names if name.is_service_range)])
     for change, service in _merge_unnamed(_named(comparison, service_of), names):
-        packets, effects_of_change = change.who.packets, effects(change.before, change.after)
-        destination, title = _destination(one.before, packets, names)
+        packets = change.who.packets
+        is_service_address = bool(service) or not subtract(packets.destination, service_addresses)
+        is_unused = is_service_address and not intersect(packets.destination, one.before.local)
+        effects_of_change = effects(change.before, change.after, is_unused)
+        # A range of service addresses gives its name only to connections that no service gets.
+        is_served = bool(service) or all(outcome.address for outcome in (*change.before, *change.after))
+        is_of_range = is_service_address and not is_served
+        destination, title = _destination(one.before, packets, names if is_of_range else other_names)
         before, after = (_outcomes(rules, shares, _label(title, change))
                          for rules, shares in ((one.before, change.before), (one.after, change.after)))
         row = _Row(service, describe_protocol(packets.protocol), destination, title, effects_of_change,
@@ -200,16 +210,18 @@ def _merge_unnamed(changes: Iterable[tuple[TrafficChange, str]],
 
 def _change(row: _Row, comparison: _Comparison, changes: Sequence[TrafficChange]) -> dict[str, Any]:
     one, first = comparison.rules, changes[0]
-    remote = union(change.who.packets.source for change in changes if not change.from_node)
-    from_node = any(change.from_node for change in changes)
+    remote, from_node = _senders(changes)
     source = describe_sources(one.before, remote, from_node, one.addresses.pods)
-    names = one.addresses.names if remote != complement(one.before.local) else ()
-    senders = describe_by_names(one.before, remote, names)
+    names = [name for name in one.addresses.names if not name.is_service_range]
+    senders = describe_by_names(one.before, remote, names) if remote != complement(one.before.local) else ""
     if senders:
         source = f"{senders}, {THIS_NODE}" if from_node else senders
     before, after = (_outcomes(rules, shares, _label(row.title, first),
                                chains_by_receiver(comparison.trace(rules, first)))
                      for rules, shares in ((one.before, first.before), (one.after, first.after)))
+    if len(changes) > 1:
+        _note_masqueraded_clients(one, before, [(change, change.before) for change in changes])
+        _note_masqueraded_clients(one, after, [(change, change.after) for change in changes])
     protocol = "" if row.protocol in ("", "tcp") else f"/{row.protocol}"
     subject = row.service or row.title or row.destination
     connections = f"{row.service} {row.title or row.destination}{protocol} from {source}".strip()
@@ -219,6 +231,31 @@ def _change(row: _Row, comparison: _Comparison, changes: Sequence[TrafficChange]
     return {"subject": subject, "service": row.service, "protocol": row.protocol, "destination": row.destination,
             "source": source, "effects": list(row.effects), "before": before, "after": after,
             "text": f"{connections}: {row.before} → {row.after}"}
+
+
+def _note_masqueraded_clients(rules: RulesChange, outcomes: Sequence[dict[str, Any]],
+                              parts: Sequence[tuple[TrafficChange, Shares]]) -> None:
+    """Correct the outcomes of a row, which are those of its first part, where the parts differ in masquerading."""
+    clients: dict[tuple[str, bool], list[TrafficChange]] = {}
+    for change, shares in parts:
+        for outcome in _outcomes(rules.before, shares, ""):
+            if outcome["result"] in (DELIVERED, UNTRANSLATED):
+                clients.setdefault((outcome["endpoint"], outcome["masqueraded"]), []).append(change)
+    for outcome in outcomes:
+        masqueraded, kept = (clients.get((outcome["endpoint"], answer)) for answer in (True, False))
+        if not masqueraded or not kept or outcome["result"] not in (DELIVERED, UNTRANSLATED):
+            continue
+        (remote, from_node), (kept_remote, kept_from_node) = _senders(masqueraded), _senders(kept)
+        # Rules can also tell clients by their interface, which classes of packets do not have.
+        overlap = intersect(remote, kept_remote) or (from_node and kept_from_node)
+        text = "some clients" if overlap else describe_sources(rules.before, remote, from_node, rules.addresses.pods)
+        outcome.update(masqueraded=False, masqueraded_from=text)
+
+
+def _senders(changes: Sequence[TrafficChange]) -> tuple[Ranges, bool]:
+    """Return the addresses of the pods and other hosts that open these connections, and whether this node does."""
+    return (union(change.who.packets.source for change in changes if not change.from_node),
+            any(change.from_node for change in changes))
 
 
 def _outcomes(rules: RuleSet, shares: Shares, label: str,

@@ -11,7 +11,11 @@ from typing import Any, NamedTuple
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, format_summary
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import first_warnings, format_options
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import (
+    WINDOW_NOTE,
+    first_warnings,
+    format_options,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_summary as format_plan_summary
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.matrix import Matrix, matrix_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import AUDIT, PLAN, View
@@ -43,6 +47,9 @@ class Page(NamedTuple):
     matrix: Matrix | None = None
     #: Hosts by warning, for the top of the page. Only a plan has them.
     first_warnings: Mapping[str, Sequence[str]] = {}
+    #: Lines about the change window by subject. Only a plan has them.
+    window: Mapping[str, Sequence[str]] = {}
+    window_note: str = WINDOW_NOTE
 
 
 def plan_page(fleet: Fleet, about: Mapping[str, Any]) -> Page:

@@ -20,6 +20,8 @@ class Frontend(NamedTuple):
     sources: tuple[str, ...]
     before: tuple[Outcome, ...]
     after: tuple[Outcome, ...]
+    #: Whether the connections lose a block. Being dropped is then what should happen to them.
+    is_unblocked: bool = False
 
 
 class ServiceChange(NamedTuple):
@@ -61,19 +63,22 @@ def _service_change(name: str, groups: Sequence[int], hosts: Sequence[str], chan
                     view: View) -> ServiceChange:
     effects = {effect for change in changes for effect in change.effects}
     return ServiceChange(name, hosts, groups, [label for effect, label in view.effects.items() if effect in effects],
-                         not effects.isdisjoint(view.harmful), _frontends(changes))
+                         not effects.isdisjoint(view.harmful), _frontends(changes, view))
 
 
-def _frontends(changes: Iterable[Change]) -> list[Frontend]:
+def _frontends(changes: Iterable[Change], view: View) -> list[Frontend]:
     sources: dict[Frontend, list[str]] = {}
     for change in changes:
-        key = Frontend(change.destination, change.protocol, (), change.before, change.after)
+        is_unblocked = "unblocked" in change.effects and "unblocked" in view.harmful
+        key = Frontend(change.destination, change.protocol, (), change.before, change.after, is_unblocked)
         sources.setdefault(key, []).append(change.source)
     return [key._replace(sources=tuple(dict.fromkeys(found))) for key, found in sources.items()]
 
 
 def is_failure(outcome: Outcome, frontend: Frontend) -> bool:
     """Return whether connections do not arrive: they are refused, or no longer or not yet sent to an endpoint."""
+    if frontend.is_unblocked:
+        return outcome.result == "untranslated"
     if outcome.result == "untranslated":
         return any(other.endpoint for other in (*frontend.before, *frontend.after))
     return outcome.result in ("dropped", "rejected")
