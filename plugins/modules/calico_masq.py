@@ -216,6 +216,10 @@ stale_flows:
   elements: dict
   sample: [{family: ipv4, protocol: udp, destinations: [10.96.0.10], port: 53, service: 'kube-system/dns:dns',
             reason: 'endpoints removed: 10.244.1.5 port 5353', kept_endpoints: ['10.244.2.7:5353']}]
+is_node:
+  description: Always V(false). The host gets rules all the same, as a node without pods.
+  returned: if O(cluster) has Nodes, and none of them is this host
+  type: bool
 remembered:
   description: Whether the configuration that is saved on the node has changed.
   returned: with O(remember=true)
@@ -227,6 +231,8 @@ traffic:
       effect, see O(refuse).
     - C(changes) has the first 100 changes, the most harmful effect first. The C(subject) of a change is its service,
       or a text such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
+    - In C(before) and C(after), C(masqueraded) is true if all these connections get a new source address. If only some
+      do, C(masqueraded_from) names their clients.
     - C(complete) is false if there may be more changes, also if C(count) is 0. C(unfinished) then has the reason. The
       plan affects more than 200 destinations, the budget is used up, or too many rules cannot be evaluated.
   returned: in check mode, if something changes

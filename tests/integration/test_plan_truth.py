@@ -70,7 +70,7 @@ def test_the_table_of_a_felix_that_has_ended_still_decides_about_packets(host: N
 @pytest.mark.parametrize("mode", ["iptables", "nftables"])
 @pytest.mark.parametrize(("options", "clients"), [
     ({}, "outside, this node"), ({"masquerade_all": True}, None),
-    ({"detect_local": {"mode": "interface_name_prefix", "interface": "cali"}}, "some clients")])
+    ({"detect_local": {"mode": "interface_prefix", "interface": "cali"}}, "some clients")])
 def test_a_new_service_names_the_clients_that_are_masqueraded(host: Node, tmp_path: Path, mode: str,
                                                               options: dict[str, Any], clients: str | None) -> None:
     task = {**PROXY, **options, "mode": mode, "allow_empty": True}

@@ -276,8 +276,8 @@ argument_specs:
           - Name of this node in the cluster. By default, the name that the running
             Felix uses, or the host name in lower case.
           - If no Node has that name, the inventory's name and C(ansible_host) of
-            the host select the Node, see O(calico_nat_node_candidates). They also
-            do so if this option only repeats the inventory's name.
+            the host select the Node, with or without a domain, or by address. They
+            also do so if this option only repeats the inventory's name.
         type: str
       calico_nat_calico_version:
         description:
@@ -517,6 +517,9 @@ argument_specs:
           - V(dropped), V(rejected) and V(untranslated) - an endpoint got the connections
             before, or they were forwarded. Now they are dropped, rejected, or keep
             a destination that no rule translates.
+          - V(unblocked) - connections to service addresses that nothing serves
+            were dropped or rejected before. Now the node forwards them, so that
+            they can loop between node and router.
           - V(unmasqueraded) and V(masqueraded) - the receiver sees another source
             address than before.
           - V(endpoints) - other endpoints get the connections, or in other proportions.
@@ -536,6 +539,7 @@ argument_specs:
           - untranslated
           - unknown
           - unmasqueraded
+          - unblocked
           - masqueraded
           - endpoints
           - delivered

@@ -167,8 +167,8 @@ argument_specs:
             which some traffic policies prefer or require.
           - By default, the host name in lower case, as in kube-proxy.
           - If no Node has that name, the inventory's name and C(ansible_host) of
-            the host select the Node, see O(kube_nat_node_candidates). They also
-            do so if this option only repeats the inventory's name.
+            the host select the Node, with or without a domain, or by address. They
+            also do so if this option only repeats the inventory's name.
         type: str
       kube_nat_nodeport_addresses:
         description:
@@ -367,6 +367,9 @@ argument_specs:
           - V(dropped), V(rejected) and V(untranslated) - an endpoint got the connections
             before, or they were forwarded. Now they are dropped, rejected, or keep
             a destination that no rule translates.
+          - V(unblocked) - connections to service addresses that nothing serves
+            were dropped or rejected before. Now the node forwards them, so that
+            they can loop between node and router.
           - V(unmasqueraded) and V(masqueraded) - the receiver sees another source
             address than before.
           - V(endpoints) - other endpoints get the connections, or in other proportions.
@@ -386,6 +389,7 @@ argument_specs:
           - untranslated
           - unknown
           - unmasqueraded
+          - unblocked
           - masqueraded
           - endpoints
           - delivered
