@@ -16,6 +16,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.bac
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE, NftTable
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_counts
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
@@ -44,8 +45,14 @@ def nftables_tables(node: NodeState, family: str, names: Iterable[str]) -> dict[
         with suppress(NetfilterError):
             table = node.table(family, name) if name in node.table_names() else None
             if table:
-                tables[name] = table.without_clients()
+                tables[name] = for_trace(table)
     return tables
+
+
+def for_trace(table: NftTable) -> NftTable:
+    """Return a table without what packets have added: the numbers of counters, and elements of dynamic sets."""
+    return table.without_clients()._replace(chains={name: chain._replace(rules=without_counts(chain.rules))
+                                                    for name, chain in table.chains.items()})
 
 
 def native_parts(node: NodeState, family: str, backend: str = NFT) -> dict[str, NativePart]:

@@ -15,10 +15,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.con
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
     EMPTY_TABLE,
     NFT_FAMILIES,
-    NftTable,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import PartPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_counts
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import (
     count_table_changes,
     hash_tables,
@@ -30,7 +28,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context im
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary, Summarized
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, summarize_kinds
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import for_trace, read_node_rules
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.apply import Plans, SharedTableTool
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
 
@@ -103,7 +101,7 @@ class SharedTablePlan:
         others = {_PROXY_TABLE: proxy.without_clients()} if proxy else {}
         plan = self.parts[family]
         tables = (plan.before, plan.after) if plan else 2 * (node.table(family, self._tool.name) or EMPTY_TABLE,)
-        before, after = (rules.with_tables({**rules.tables, **others, self._tool.name: _without_counts(table)})
+        before, after = (rules.with_tables({**rules.tables, **others, self._tool.name: for_trace(table)})
                          for rules, table in zip((change.before, change.after), tables))
         return change._replace(before=before, after=after, addresses=change.addresses._replace(
             names=self._dataplane.address_names(before, after)))
@@ -152,8 +150,3 @@ class SharedTablePlan:
 
 def _hash(plans: Plans) -> str:
     return hash_tables((family, plan.changes) for family, plan in plans.items())
-
-
-def _without_counts(table: NftTable) -> NftTable:
-    return table._replace(chains={name: chain._replace(rules=without_counts(chain.rules))
-                                  for name, chain in table.chains.items()})
