@@ -83,6 +83,11 @@ class View(NamedTuple):
     #: What is said if no connection is concerned.
     unchanged: str
 
+    @property
+    def harmful_labels(self) -> list[str]:
+        """The descriptions of the harmful effects."""
+        return [self.effects[effect] for effect in self.harmful]
+
     def harm(self, change: Change) -> int:
         """Return a sort key: the smaller, the more harmful is the change."""
         order = list(self.effects)

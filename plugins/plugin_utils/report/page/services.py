@@ -34,8 +34,6 @@ class ServiceChange(NamedTuple):
     groups: Sequence[int]
     #: Descriptions of the effects, the most harmful first.
     effects: Sequence[str]
-    #: Whether an effect is harmful.
-    harmful: bool
     frontends: Sequence[Frontend]
 
 
@@ -63,7 +61,7 @@ def _service_change(name: str, groups: Sequence[int], hosts: Sequence[str], chan
                     view: View) -> ServiceChange:
     effects = {effect for change in changes for effect in change.effects}
     return ServiceChange(name, hosts, groups, [label for effect, label in view.effects.items() if effect in effects],
-                         not effects.isdisjoint(view.harmful), _frontends(changes, view))
+                         _frontends(changes, view))
 
 
 def _frontends(changes: Iterable[Change], view: View) -> list[Frontend]:
