@@ -93,9 +93,11 @@ def test_equal_changes_of_several_groups_are_shown_once(tmp_path: Path) -> None:
     record(tmp_path, "a", **build_result(WEB))
     record(tmp_path, "b", **build_result(WEB, GONE))
     cart, web = service_changes(read_fleet(tmp_path, ["a", "b"], {}).groups, PLAN)
-    assert (cart.name, cart.hosts, cart.effects, cart.harmful) == ("shop/cart:http", ["b"], ["rejected"], True)
-    assert (web.name, web.hosts, web.effects, web.harmful) == (
-        "default/web:http", ["a", "b"], ["other endpoints"], False)
+    assert (cart.name, cart.hosts, cart.effects) == ("shop/cart:http", ["b"], ["rejected"])
+    assert (web.name, web.hosts, web.effects) == ("default/web:http", ["a", "b"], ["other endpoints"])
+    page = render_page(plan_page(read_fleet(tmp_path, ["a", "b"], {}), {}))
+    assert '<span class="badge harmful">rejected</span>' in page
+    assert '<span class="badge">other endpoints</span>' in page
     # Both sources have the same paths.
     assert [(frontend.destination, frontend.sources) for frontend in web.frontends] == [
         ("10.96.0.80:80", ("pods", "this node"))]
