@@ -34,6 +34,6 @@ class ActionModule(ActionBase):
             if host in variables and not (results / host / "node_audit.json").exists():
                 errors.setdefault(host, str(variables[host].get(arguments["error_variable"], "")))
         report = write_report({**arguments, "errors": errors}, variables)
-        if arguments["begin"] and "fleet_dest" in (task_vars or {}):
+        if arguments["begin"]:
             note_pending(self._task.args, Variables.of_task(self, task_vars))
         return report
