@@ -12,6 +12,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import signal
 import statistics
 import subprocess
 import sys
@@ -45,6 +46,8 @@ cat /etc/ssh/ssh_host_ed25519_key.pub
 
 
 def main(commit: str = "") -> None:
+    # The containers are removed after SIGTERM, too.
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
     with tempfile.TemporaryDirectory() as name, node() as network, ExitStack() as cleanup:
         folder = Path(name)
         _start_nodes(folder, network, cleanup)
@@ -57,7 +60,7 @@ def main(commit: str = "") -> None:
             if not variables:
                 lines, tasks = _size(output)
                 print(f"first apply on {len(_HOSTS)} nodes: {lines} lines, {tasks} task headers, {seconds:.1f} s\n")
-                print(_ROW.format("variables", "nodes", "ping", "apply", "/ping", "lines", "tasks"))
+                print(_ROW.format("variables", "nodes", "ping", "apply", "/ping", "lines", "tasks"), flush=True)
             for hosts, runs in _SERIES:
                 ping, _output = controller.median("ping.json", hosts, {}, runs)
                 apply, output = controller.median("metal.nodenet.apply", hosts, variables, runs)

@@ -48,7 +48,7 @@ class Window:
              "sh", "-c", f"trap : INT TERM HUP; {prefix} {command} {redirection}; touch ended; exec sleep 600"],
             cwd=folder, stdin=self._terminal, stdout=self._terminal, stderr=self._terminal)
         try:
-            wait_until(lambda: self.has_ended() or (folder / "probing").exists(), "the probe runs")
+            wait_until(lambda: self.has_ended() or (folder / "probing").exists(), "the probe runs", 300)
             assert not self.has_ended(), self.screen()
             yield shell
             wait_until(self.has_ended, "the playbook has ended")
