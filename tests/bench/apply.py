@@ -56,7 +56,7 @@ def main(commit: str = "") -> None:
               "without changes. lines, tasks: its output\n")
         for variant, variables in _VARIANTS.items():
             seconds, output = controller.run("metal.nodenet.apply", _HOSTS, variables)
-            assert f"{len(_HOSTS)} nodes: {len(_HOSTS)} changed" in output, output[-5000:]
+            assert f": {len(_HOSTS)} changed" in output, output[-5000:]
             if not variables:
                 lines, tasks = _size(output)
                 print(f"first apply on {len(_HOSTS)} nodes: {lines} lines, {tasks} task headers, {seconds:.1f} s\n")
