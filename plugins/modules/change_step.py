@@ -8,14 +8,13 @@ from __future__ import annotations
 
 DOCUMENTATION = r"""
 module: change_step
-short_description: Make a decision for the playbooks that change nodes
+short_description: Check the variables of a playbook that changes nodes
 version_added: 0.1.0
 author:
   - the metal.nodenet authors (@metal-nodenet)
 description:
-  - Compares cluster and nodes with a plan, and determines the outcome of each node for the final table.
-  - One step looks for a newer Python on a node. The others run only on the controller.
-  - It reads internal variables of the playbooks, and its results are internal, too. Use the playbooks instead.
+  - Warns about misspelled variables of the collection, and fails if C(nodenet_hosts) is set where it has no effect.
+  - It runs only on the controller. The playbooks use it, so you need not.
 extends_documentation_fragment:
   - ansible.builtin.action_common_attributes
   - ansible.builtin.action_common_attributes.conn
@@ -23,7 +22,7 @@ extends_documentation_fragment:
 options:
   step:
     description:
-      - The step of the playbook.
+      - The step of the playbook, V(check_variables).
     type: str
     required: true
 attributes:
@@ -38,13 +37,11 @@ attributes:
   async:
     support: none
   become:
-    support: partial
-    details: Only to look for a newer Python.
+    support: none
   bypass_host_loop:
     support: none
   connection:
-    support: partial
-    details: Only to look for a newer Python.
+    support: none
   delegation:
     support: none
 """

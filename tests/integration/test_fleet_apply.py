@@ -130,7 +130,7 @@ def test_a_changed_cluster_stops_apply_before_it_connects_to_a_node(fleet: Fleet
     fleet.write("cluster.json", cluster(["10.244.1.5", "10.244.2.6"]))
     before = fleet.saves()
     run = fleet.playbook("apply", **PLAN).failed("The input has changed since the plan", "No node was changed")
-    assert "Manage service rules" not in run.stdout
+    assert "TASK [Compare the node" not in run.stdout
     assert fleet.saves() == before
 
 

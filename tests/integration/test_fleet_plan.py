@@ -118,7 +118,7 @@ def test_an_invalid_cluster_file_stops_the_run_before_it_connects_to_a_node(flee
     (fleet.folder / "cluster.json").write_bytes(content)
     before = fleet.saves()
     run = fleet.playbook("apply").failed(said)
-    assert "Manage service rules" not in run.stdout
+    assert "TASK [Determine the changes]" not in run.stdout
     assert not (fleet.folder / "state").exists()
     assert fleet.saves() == before
 
@@ -129,7 +129,7 @@ def test_a_loss_of_many_services_stops_the_run_before_it_connects_to_a_node(flee
     fleet.playbook("plan").ok()
     fleet.write("cluster.json", cluster(["10.244.1.5"], services=5, nodes=HOSTS))
     run = fleet.playbook("plan").failed("max_service_loss_percent")
-    assert "Manage service rules" not in run.stdout
+    assert "TASK [Determine the changes]" not in run.stdout
     fleet.playbook("plan", nodenet_max_service_loss_percent=50).ok()
 
 

@@ -194,6 +194,6 @@ def test_errors_of_the_api_name_problem_and_fix(fleet: Fleet, server: ClusterApi
     server.faults["/api/v1/services"] = [403]
     run = fleet.playbook("verify").failed("/api/v1/services: 403 fault 403 of the test. Allow the verb list for the "
                                           "resource services")
-    assert "Manage service rules" not in run.stdout
+    assert "TASK [Compare the node" not in run.stdout
     fleet.playbook("verify", nodenet_cluster_api={"host": "http://127.0.0.1:1", "api_key": TOKEN}).failed(
         "cannot connect to the server", "Check host, kubeconfig and context, and the network")

@@ -5,7 +5,7 @@ ansible_ssh_common_args: -o ServerAliveInterval=5 -o ServerAliveCountMax=3
 
 # ---- each node ----
 
-# Name of the node in the cluster.
+# Name of the node in the cluster. A host that has the Node's FQDN or address finds it, too.
 node_name: "{{ inventory_hostname }}"
 
 # The version and the options of kube-proxy are detected on each node. Set them for nodes that never had kube-proxy:
@@ -20,6 +20,9 @@ node_name: "{{ inventory_hostname }}"
 
 # ---- the change window ----
 
+# Apply needs a reviewed plan and a probe. It refuses hosts that are no Nodes, and lost connections that the plan did
+# not show.
+nodenet_strict: true
 # The plan pins options, modes, pools and frontends. Apply reads the endpoints again before each batch.
 nodenet_current_endpoints: true
 nodenet_serial: [1, "20%", "100%"]

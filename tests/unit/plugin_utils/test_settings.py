@@ -12,6 +12,7 @@ from ansible.template import Templar
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import Demands, add_demands
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import (
     Variables,
     audit_options,
@@ -117,9 +118,9 @@ def test_only_an_extra_variable_gives_a_module_another_state_directory(warnings)
 
 
 def test_apply_adds_its_refused_effects_and_warns_about_another_guard(warnings):
-    values = options(MASQ, node_refuse=["rejected"], node_guard="x",
-                     fleet_options={"refuse": "dropped", "guard": "ours"}).values
-    assert (values["refuse"], values["guard"]) == (["rejected", "dropped"], "ours")
+    given = options(MASQ, node_refuse=["rejected"], node_guard="x")
+    add_demands(MASQ, given, Demands(only_checks=False, guard="ours", refuse=["dropped"]))
+    assert (given.values["refuse"], given.values["guard"]) == (["rejected", "dropped"], "ours")
     assert [text.partition(",")[0] for text in warnings] == ["node_guard: x is ignored"]
 
 
@@ -142,7 +143,6 @@ def test_the_role_node_keeps_the_defaults_of_prerequisites_that_it_does_not_deri
     (KUBE, NODE, "node_name: there is no Node 'detect_local'", "node_name: there is no Node 'detect_local'"),
     (KUBE, NODE, "cluster: /c.yml contains no Node", "node_cluster: /c.yml contains no Node"),
     (KUBE, NODE, "detect_local: mode", "kube_nat_detect_local: mode"),
-    (KUBE, {**NODE, "fleet_options": {"refuse": ["dropped"]}}, "refuse: x", "nodenet_refuse: x"),
     (MASQ, ROLE, "pools: the list is empty. Set allow_empty: true",
      "calico_nat_masq_pools: the list is empty. Set calico_nat_masq_allow_empty: true"),
     ("commit_guard", {"nodenet_task_options": {"timeout": "own_timeout"}}, "timeout: x", "own_timeout: x"),
@@ -151,11 +151,17 @@ def test_a_message_names_the_variable(module, task, message, expected):
     assert options(module, task).name_variables(message) == expected
 
 
-def test_the_snapshot_of_saved_files_accepts_any_cluster_unless_a_variable_forbids_it():
-    task = yaml.safe_load((TOP / "playbooks/tasks/read_cluster.yml").read_text())[1]
-    snapshot = snapshot_options(variables({"fleet_source": {"file": ["/c"]}, "fleet_dir": "/d", "fleet_of_saves": True,
-                                           "nodenet_allow_empty": False, **task["vars"]}))
-    assert [snapshot.values[name] for name in ("dest", "allow_empty", "max_service_loss_percent")] == [
-        "/d/snapshots-of-saves", False, 100]
+@pytest.mark.parametrize(("demands", "name"), [({"refuse": ["dropped"]}, "nodenet_refuse"),
+                                               ({"unshown": {KUBE: ["dropped"]}}, "nodenet_strict")])
+def test_a_refusal_names_the_variable_of_the_playbook(demands, name):
+    given = options(KUBE)
+    add_demands(KUBE, given, Demands(only_checks=False, **demands))
+    assert (given.values["refuse"], given.name_variables("refuse: x")) == (["dropped"], f"{name}: x")
+
+
+def test_a_variable_overrides_what_a_playbook_accepts_of_a_snapshot():
+    snapshot = snapshot_options({"file": ["/c"], "allow_empty": True, "max_service_loss_percent": 100},
+                                variables({"nodenet_allow_empty": False}))
+    assert [snapshot.values[name] for name in ("allow_empty", "max_service_loss_percent")] == [False, 100]
     assert snapshot.name_variables("file: /c was not found") == "nodenet_cluster_file: /c was not found"
     assert snapshot.name_variables("increase max_service_loss_percent") == "increase nodenet_max_service_loss_percent"
