@@ -53,6 +53,10 @@
       run_once: true
       register: fleet_snapshot
 
+    - name: Name the results of the modules
+      ansible.builtin.include_vars: vars/results.yml
+      run_once: true
+
 - name: Check that no node has changed since the plan
   hosts: "{{ fleet_hosts }}"
   strategy: linear

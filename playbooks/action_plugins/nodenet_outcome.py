@@ -39,7 +39,7 @@ class ActionModule(Step):
                     "outcome": [outcome, error if outcome == outcomes.ROLLED_BACK else error + note]}
         if changes is None:
             changes = [name for name in MODULE_ORDER
-                       if self.variables.raw.get(f"{prefix_of(name)}_result", {}).get("changed")]
+                       if (self.variables.get(f"{prefix_of(name)}_result") or {}).get("changed")]
         completed = {"outcome": [outcomes.CHANGED if changes else outcomes.UNCHANGED, ", ".join(changes)]}
         # Ansible removes a host from the run if a task cannot reach it. No rescue section handles that.
         lost = sorted(set(self.variables.get("ansible_play_hosts_all")) - set(self.variables.get("ansible_play_hosts")))

@@ -52,7 +52,8 @@ class ActionModule(Step):
         for name, result in modules.run(demands):
             results[name] = result
             if result.get("failed"):
-                return {**failure_of(name, result), **task_result(results, modules.facts)}
+                # Ansible prints the whole result of a failed task.
+                return {**failure_of(name, result), **task_result(results, modules.facts), "modules": {}}
         # The next task then proves that new connections work.
         reconnect(self._connection)
         changes = [name for name, result in results.items() if result.get("changed")]

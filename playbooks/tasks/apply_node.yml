@@ -9,7 +9,7 @@
         rolespec_validate: false
         public: false
       vars:
-        # change_node.yml sets route_localnet after the rules are written.
+        # write_and_probe.yml sets route_localnet after the rules are written.
         node_rules_follow: true
       when: fleet_prepares
 
@@ -23,7 +23,8 @@
       register: fleet_decision
 
     - name: Change the rules
-      ansible.builtin.include_tasks: change_node.yml
+      ansible.builtin.include_tasks:
+        file: "{{ 'change_node_with_tasks.yml' if nodenet_probe_tasks | default('') else 'change_node.yml' }}"
       when: fleet_decision.changes | length > 0
 
     - name: Enable or stop restoring after reboots and flushes

@@ -313,3 +313,12 @@ def test_an_unreachable_canary_stops_the_run(fleet: Fleet) -> None:
     for prerequisites in (False, True):
         fleet.playbook("apply", ansible_netns_name="nodenet-test-none", node_prerequisites=prerequisites).failed(
             "2 nodes: 1 unreachable, 1 not reached")
+
+
+@pytest.mark.slow
+def test_a_later_play_reads_the_results_of_the_modules(fleet: Fleet) -> None:
+    check = {"ansible.builtin.assert": {"that": ["kube_nat_result.changed", "kube_nat_result.plan.chains.added > 0",
+                                                 "calico_nat_masq_result is skipped"]}}
+    site = fleet.write("site.yml", [{"import_playbook": "metal.nodenet.apply"},
+                                    {"hosts": "nodes", "gather_facts": False, "tasks": [check]}])
+    assert "All assertions passed" in fleet.run(str(site), "--limit", "node1").ok().stdout

@@ -15,7 +15,7 @@ from ansible.module_utils.common.yaml import yaml_load
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import with_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import load_action
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, without_index
 from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import (
     KUBE_PROXY,
     Options,
@@ -29,6 +29,7 @@ _ROLES = Path(__file__).resolve().parents[3] / "roles"
 _DEFAULTS = {name: value
              for path in ("node/defaults/main.yml", "kube_nat/defaults/node.yml", "calico_nat/defaults/node.yml")
              for name, value in yaml_load((_ROLES / path).read_text(encoding="utf-8")).items()}
+_FOR_ANSIBLE = ("warnings", "deprecations")
 
 
 class Demands(NamedTuple):
@@ -142,10 +143,14 @@ def add_demands(module: str, options: Options, demands: Demands) -> None:
 
 
 def task_result(results: Mapping[str, Mapping[str, Any]], facts: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what Ansible itself handles in the results of several modules: warnings, deprecations and facts."""
+    """Return the ``modules`` of a task's result, and what Ansible itself handles: warnings, deprecations and facts."""
     collected: dict[str, Any] = {key: [entry for result in results.values() for entry in result.get(key) or ()]
-                                 for key in ("warnings", "deprecations")}
-    return {key: value for key, value in {**collected, "ansible_facts": dict(facts)}.items() if value}
+                                 for key in _FOR_ANSIBLE}
+    collected["ansible_facts"] = dict(facts)
+    collected["modules"] = {
+        name: {key: value for key, value in without_index(result).items() if key not in _FOR_ANSIBLE}
+        for name, result in results.items()}
+    return {key: value for key, value in collected.items() if value}
 
 
 def failure_of(name: str, result: Mapping[str, Any]) -> dict[str, Any]:

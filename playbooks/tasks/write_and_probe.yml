@@ -1,0 +1,32 @@
+---
+# Check mode writes nothing, so it runs no probes.
+- name: Start the rollback timer, and write the rules
+  nodenet_write:
+    window: "{{ fleet_window }}"
+    cluster: "{{ fleet_snapshot.path | default('') }}"
+    run_id: "{{ fleet_run_id }}"
+  register: fleet_written
+
+- name: Set route_localnet if the new rules need it
+  ansible.builtin.import_role:
+    name: metal.nodenet.node
+    tasks_from: route_localnet
+    rolespec_validate: false
+    public: false
+  ignore_unreachable: true
+  when: fleet_prepares
+
+- name: Run the probes
+  nodenet_probe:
+    probe: "{{ nodenet_probe }}"
+    kind: "{{ fleet_probe.kind }}"
+  delegate_to: "{{ 'localhost' if nodenet_probe.from | default('node') == 'controller' else inventory_hostname }}"
+  become: "{{ fleet_probe.kind == 'command' and nodenet_probe.from | default('node') == 'node' }}"
+  loop: "{{ [] if ansible_check_mode else fleet_decision.probes }}"
+  loop_control:
+    loop_var: fleet_probe
+    label: "{{ nodenet_probe.name }}"
+    break_when: fleet_probed is failed
+  vars:
+    nodenet_probe: "{{ nodenet_probes[fleet_probe.position] }}"
+  register: fleet_probed
