@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import start_pods
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.pending import note_pending
 from ansible_collections.metal.nodenet.plugins.plugin_utils.step import Step
 
 
@@ -26,12 +27,15 @@ class ActionModule(Step):
         "source_variable": {"type": "str", "required": True},
         # Other options of cluster_snapshot.
         "snapshot": {"type": "dict", "required": True},
-        "of_saves": {"type": "bool", "default": False}}
+        "of_saves": {"type": "bool", "default": False},
+        # Whether the playbook supports nodenet_connect.
+        "can_connect": {"type": "bool", "default": False}}
 
     def step(self, report: dict[str, Any], source_variable: str, snapshot: dict[str, Any],
-             of_saves: bool) -> dict[str, Any]:
+             of_saves: bool, can_connect: bool) -> dict[str, Any]:
         """Return the snapshot; a result without a path if the hosts have their own input."""
         run_action(self, "plan_report", {**report, "begin": True}, self.variables.raw)
+        note_pending(report, self.variables, can_connect)
         has_pods = wants_pod(self.variables.get)
         self.variables.check_nested()
         source, result = self.variables.get(source_variable), {}

@@ -19,6 +19,7 @@
       record_changes: "{{ fleet_record_changes | default(false) }}"
       workloads: "{{ fleet_audit | default(false) }}"
     of_saves: "{{ fleet_of_saves | default(false) }}"
+    can_connect: "{{ fleet_publishes | default(false) }}"
   run_once: true
   register: fleet_snapshot
 

@@ -8,10 +8,8 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.pending import note_pending
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.write import ARGUMENTS, write_report
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
 
 
 class ActionModule(ActionBase):
@@ -33,7 +31,4 @@ class ActionModule(ActionBase):
             # Computing the variables of a host is slow, and node_audit records its own errors.
             if host in variables and not (results / host / "node_audit.json").exists():
                 errors.setdefault(host, str(variables[host].get(arguments["error_variable"], "")))
-        report = write_report({**arguments, "errors": errors}, variables)
-        if arguments["begin"]:
-            note_pending(self._task.args, Variables.of_task(self, task_vars))
-        return report
+        return write_report({**arguments, "errors": errors}, variables)

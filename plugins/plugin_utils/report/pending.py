@@ -20,8 +20,11 @@ FINISHED = HostNotes("finished")
 _FILE = "nodenet-pending-report.json"
 
 
-def note_pending(arguments: Mapping[str, Any], variables: Variables) -> None:
-    """Store the options of the report that a playbook will write. ``arguments``: those of ``plan_report`` at first."""
+def note_pending(arguments: Mapping[str, Any], variables: Variables, can_connect: bool) -> None:
+    """Store the options of the report that a playbook will write.
+
+    ``arguments``: those of ``plan_report`` at first. ``can_connect``: the playbook supports ``nodenet_connect``.
+    """
     FINISHED.clear()
     pending = {**arguments, "begin": False, "results_dir": variables.get("nodenet_results_dir")}
     for option in ("ignore", "fail_on"):
@@ -30,7 +33,7 @@ def note_pending(arguments: Mapping[str, Any], variables: Variables) -> None:
     connects = False
     # The task that uses the variable reports an invalid value.
     with suppress(ValueError):
-        connects = variables.is_on("fleet_publishes") and variables.is_on("nodenet_connect")
+        connects = can_connect and variables.is_on("nodenet_connect")
     write_private(str(results_folder(_FILE)), json.dumps([pending, connects], default=str).encode())
 
 
