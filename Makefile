@@ -114,6 +114,7 @@ lab:
 vm:
 	@$(TOP)/tests/tools/setup.sh vm
 	@cd $(TOP)/tests && python -c 'from live.binaries import binary; binary("kube-proxy")'
+	@$(TOP)/molecule/shared/image/build.sh bookworm >/dev/null
 	@$(TOP)/tests/tools/vm.sh pytest -q tests/vm
 
 live:

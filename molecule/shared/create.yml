@@ -19,7 +19,7 @@
     # files/network.py connects the containers, so podman creates no network.
     - name: Start the containers
       ansible.builtin.command:
-        argv: "{{ run + capabilities + [image.stdout_lines[0]] + command }}"
+        argv: "{{ run + capabilities + security + [image.stdout_lines[0]] + command }}"
       environment: "{{ {'CONTAINERS_CONF': image.stdout_lines[1]} if image.stdout_lines | length > 1 else {} }}"
       vars:
         systemd: "{{ hostvars[item].container_init }}"
@@ -30,10 +30,14 @@
           - --name={{ hostvars[item].container }}
           - --hostname={{ item }}
           - --network=none
+          # With cgroup v2, this gives systemd a writable /sys/fs/cgroup. No volume is needed for that.
           - --systemd={{ 'always' if systemd else 'false' }}
           - --label=metal.nodenet={{ hostvars[item].checkout_id }}
         # systemd and the network namespaces of pods need SYS_ADMIN.
         capabilities: [--cap-add=NET_ADMIN, --cap-add=NET_RAW, --cap-add=SYS_ADMIN]
+        # podman's AppArmor profile denies each mount, but "ip netns exec" and the image's unit own-proc-sys-net mount.
+        # SELinux also keeps systemd from writing to its cgroups, unless the machine sets container_manage_cgroup.
+        security: [--security-opt=apparmor=unconfined, --security-opt=label=disable]
         # systemd 257 starts on a host with cgroup v1 only with this variable.
         command: >-
           {{ ['/sbin/init', 'SYSTEMD_CGROUP_ENABLE_LEGACY_FORCE=1'] if systemd else ['sleep', 'infinity'] }}

@@ -10,6 +10,7 @@ import os
 import re
 import subprocess
 from pathlib import Path
+from xml.etree import ElementTree
 
 import pytest
 from support.user_repository import TOP, Production, exported_items, write_files
@@ -22,6 +23,11 @@ for name in $(podman ps --quiet --filter "label=$label"); do podman exec "$name"
 
 def blocks(language):
     return [text for name, text in re.findall(r"(?ms)^```(\w*)\n(.*?)^```$", PAGE) if name == language]
+
+
+def junit_cases(repository, outcome=""):
+    report = ElementTree.parse(repository / "molecule/nodenet/nodenet-junit.xml")
+    return [case.get("name") for case in report.findall(f".//testcase[{outcome}]" if outcome else ".//testcase")]
 
 
 def inventory(production):
@@ -72,7 +78,7 @@ def shell(tmp_path):
 @pytest.mark.timeout(1500)
 def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
     repository = tmp_path / "repository"
-    (setup, test, retry, destroy), (variable,), (failure,) = blocks("sh"), blocks("yaml"), blocks("")
+    (setup, test, retry, destroy), (variable,), (failure,) = blocks("sh"), blocks("yaml"), blocks("")[-1:]
     with Production() as production:
         write_files(repository, inventory(production))
         shell(setup)
@@ -84,17 +90,24 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
         for kind in ("cluster IP from a pod", "node port", "external IP", "load-balancer IP", "masquerading",
                      "floating IP", "blocked range"):
             assert re.search(rf"\d+ × {kind}: ", output), kind
-        assert "other hosts: control-1" in output
-        assert shell("git diff --name-only; git ls-files --others") == ""
+        assert "hosts with the same variables: control-1" in output
+        checks = sum(map(int, re.findall(r"Tested on \S+: (\d+) checks", output)))
+        assert len([name for name in junit_cases(repository) if name.startswith(("node-1: ", "second: "))]) == checks
+        assert junit_cases(repository, "failure") == junit_cases(repository, "error") == []
+        assert shell("git diff --name-only; git ls-files --others") == "molecule/nodenet/nodenet-junit.xml\n"
 
-        write_files(repository, {"host_vars/node-1.yml": variable})
         try:
+            shell("molecule create -s nodenet")
+            # Now control-1 has variables that no other host has, so converge must add its container.
+            write_files(repository, {"host_vars/node-1.yml": variable})
             output = shell(retry, succeeds=False)
             assert "nat-cali-nat-outgoing" in shell(ALL_RULES)
         finally:
             shell(destroy)
         assert failure in output
         assert len(re.findall("(?m)^FAILED on", output)) == 1
+        assert "Tested on control-1" in output
+        assert junit_cases(repository, "failure") == ["node-1: default/web: external IP, tcp 198.51.100.80 80"]
         assert not production.was_contacted()
 
 

@@ -11,6 +11,7 @@ import os
 import runpy
 import shutil
 import subprocess
+from xml.etree import ElementTree
 
 import pytest
 import yaml
@@ -112,6 +113,51 @@ def test_a_lookup_in_the_inventory_has_no_network(tmp_path, production):
     directories = {f"MOLECULE_{name}_DIRECTORY": str(tmp_path) for name in ("SCENARIO", "PROJECT", "EPHEMERAL")}
     with pytest.raises(ScenarioError, match=r"(?s)without network access.*unreachable"):
         Scenario(directories, print).host_variables()
+
+
+def run_step(folder, step, files, *options):
+    """Run the playbook of a step as Molecule does. Return the result, and the text of each case in the JUnit file."""
+    write_files(folder, {
+        "cluster.json": json.dumps({"apiVersion": "v1", "kind": "List", "items": exported_items()}),
+        "inventory.yml": {"nodes": {"hosts": dict.fromkeys(["control-1", "node-1", "node-2"])}},
+        "settings.yml": {"inventory": "inventory.yml", "cluster": "cluster.json", "hosts": ["node-1"],
+                         "own_variables": ["node_names"]},
+        "nodenet-junit.xml": '<testsuites><testcase name="of an earlier run"/></testsuites>', **files})
+    directories = {f"MOLECULE_{name}_DIRECTORY": str(folder) for name in ("SCENARIO", "PROJECT", "EPHEMERAL")}
+    done = run(["ansible-playbook", "-i", "localhost,", COPIED / f"{step}.yml", *options], folder,
+               {**os.environ, **directories})
+    cases = ElementTree.parse(folder / "nodenet-junit.xml").iter("testcase")
+    return done, {case.get("name"): "".join(f"{part.tag}: {part.text}" for part in case) for case in cases}
+
+
+@pytest.mark.slow
+def test_wrong_variables_of_any_host_fail_before_a_container_starts(tmp_path):
+    done, cases = run_step(tmp_path, "create", {
+        "group_vars/all.yml": {"node_names": [], "node_exporter_port": 9100, "node_name": "{{ ansible_hostname }}",
+                               "kube_nat_mode": "{{ mode | default(omit) }}", "node_zone": "{{ groups.nodes[0] }}",
+                               "follow_token": "{{ lookup('file', '/absent') }}"},
+        "host_vars/node-2.yml": {"node_calico_natt": True},
+        "host_vars/control-1.yml": {"mode": "nft", "node_persistence": "sometimes"}})
+    assert done.returncode != 0
+    assert "node-2: node_calico_natt is not a variable" in done.stdout
+    assert list(cases) == ["control-1: variables", "node-2: variables"]
+    assert "failure: node_calico_natt is not a variable of metal.nodenet. Did you mean node_calico_nat?" in cases[
+        "node-2: variables"]
+    for text in ("kube_nat_mode", "got: nft", "node_persistence", "sometimes"):
+        assert text in cases["control-1: variables"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("step", "files", "options", "message"), [
+    ("verify", {}, [], "Run molecule converge first"),
+    ("create", {"settings.yml": "inventory: ."}, [], "cluster is missing"),
+    ("verify", {}, ["--skip-tags=all"], "before it ran the step"),
+    ("destroy", {}, ["--tags=other"], "before it ran the step")])
+def test_a_run_that_tests_nothing_replaces_the_junit_file(tmp_path, step, files, options, message):
+    _done, cases = run_step(tmp_path, step, files, *options)
+    assert list(cases) == [f"step {step}"]
+    assert cases[f"step {step}"].startswith("error: ")
+    assert message in cases[f"step {step}"]
 
 
 @pytest.mark.parametrize(("rules", "passing"), [

@@ -11,7 +11,6 @@ from typing import Any
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
 
 
 class ActionModule(ActionBase):
@@ -22,9 +21,4 @@ class ActionModule(ActionBase):
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Return whether the step has changed something."""
-        if self._task.check_mode:
-            raise ScenarioError("the scenario has no check mode. Use molecule test")
-        if os.geteuid() != 0:
-            raise ScenarioError("the scenario connects the networks of containers, which requires root")
-        scenario = Scenario(os.environ, Display().display)
-        return {"changed": getattr(scenario, self._task.args["step"])()}
+        return {"changed": Scenario(os.environ, Display().display).run(self._task.args["step"], self._task.check_mode)}

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
@@ -13,9 +13,10 @@ from typing import Any
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.calico import CalicoChecks
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import Check, Checks
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.choice import HostChoice, choose_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export, Item, name_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.network import Network
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node, choose_nodes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.services import ServiceChecks, choose_services
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, Settings
 
@@ -27,17 +28,21 @@ _FAILURES = {"refused": "a refusal", "dropped": "no answer", "blocked": "a refus
 class Plan:
     """The nodes, their network and the checks."""
 
-    nodes: list[Node]
+    hosts: HostChoice
     network: dict[str, dict[str, Any]]
     checks: Checks
+
+    @property
+    def nodes(self) -> list[Node]:
+        """The hosts that get a container."""
+        return self.hosts.nodes
 
 
 def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], settings: Settings) -> Plan:
     """Return the plan for an export and the variables of all hosts. Raises ``ScenarioError`` if a node has no check."""
     export, checks = Export(items), Checks(settings)
-    nodes = choose_nodes(export, hosts, settings)
-    for host in set(hosts) - {node.host for node in nodes}:
-        checks.left_out["other hosts"].add(host)
+    choice = choose_hosts(export, hosts, settings)
+    nodes = choice.nodes
     calico = [CalicoChecks(export, node) for node in nodes]
     pools = list(dict.fromkeys(pool for of_node in calico for pool in of_node.pools()))
     network = Network(export, nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}))
@@ -55,7 +60,7 @@ def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], set
         calico_checks.add(network, checks)
         if not any(check.host == node.host for check in checks.all):
             raise ScenarioError("\n".join([f"there is nothing to test on {node.host}.", *_left_out(checks)]))
-    return Plan(nodes, network.describe(), checks)
+    return Plan(choice, network.describe(), checks)
 
 
 def summary(plan: Plan) -> Iterator[str]:
@@ -65,20 +70,34 @@ def summary(plan: Plan) -> Iterator[str]:
         yield f"Tested on {one_line(node.host)}: {len(checks)} checks"
         for kind, count in Counter(check.kind for check in checks).items():
             yield f"  {count} × {kind}: {_some({check.subject for check in checks if check.kind == kind})}"
+        if alike := [host for host, tested in plan.hosts.same_as.items() if tested == node.host]:
+            yield f"  hosts with the same variables: {_some(alike)}"
     yield from _left_out(plan.checks)
+    if plan.hosts.untested:
+        yield "Hosts whose variables were validated, but not tested with packets:"
+    by_reason = defaultdict(list)
+    for host, reason in plan.hosts.untested.items():
+        by_reason[reason].append(one_line(host))
+    for reason, hosts in by_reason.items():
+        yield f"  {', '.join(hosts)}: {reason}"
 
 
 def failures(failed: Sequence[tuple[Check, str]]) -> Iterator[str]:
     """Yield the lines that describe failed checks, each with what has happened."""
     yield f"{len(failed)} checks failed, of {_some({check.subject for check, _result in failed})}"
     for check, result in failed:
-        request = check.request
-        expected = next((text for key, text in _FAILURES.items() if request.get(key)), None) or (
-            f"replies from {_some(request['replies_from'])}")
-        if "client_addresses" in request:
-            expected += f"; client address {request['client_addresses'][0]}"
-        yield from (f"FAILED on {one_line(check.host)}: {one_line(check.name)}", f"  expected: {expected}",
-                    f"  got:      {result}")
+        yield f"FAILED on {one_line(check.host)}: {one_line(check.name)}"
+        yield from failure_lines(check, result)
+
+
+def failure_lines(check: Check, result: str) -> list[str]:
+    """Return what a check has expected, and what has happened."""
+    request = check.request
+    expected = next((text for key, text in _FAILURES.items() if request.get(key)), None) or (
+        f"replies from {_some(request['replies_from'])}")
+    if "client_addresses" in request:
+        expected += f"; client address {request['client_addresses'][0]}"
+    return [f"  expected: {expected}", f"  got:      {result}"]
 
 
 def _left_out(checks: Checks) -> Iterator[str]:

@@ -7,15 +7,18 @@ from __future__ import annotations
 
 import hashlib
 import json
+import os
 import re
 import subprocess
 import sys
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ansible_collections.metal.nodenet.plugins.module_utils.messages import first_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import Check
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation import (
@@ -24,6 +27,12 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation i
     isolated_playbook,
     write_json,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.junit import (
+    variable_cases,
+    verify_cases,
+    write_cases,
+    write_error,
+)
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.network import (
     CLIENT,
     GATEWAY,
@@ -31,18 +40,21 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.network imp
     NODE_END,
     port_of,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import VARIABLES
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import Plan, failures, make_plan, summary
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import (
     ScenarioError,
     Settings,
     read_settings,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import InventoryHost, variable_problems
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.junit import FAILURE, Case
 
 #: Checks that a container runs at the same time, each in a thread.
 _BATCH = 100
 #: The gateway's routing table for packets of its client.
 _TABLE = 100
+#: Lines of a failed playbook that the JUnit file repeats.
+_LAST_LINES = 60
 
 
 class Scenario:
@@ -56,10 +68,36 @@ class Scenario:
         self._release = molecule.get("NODENET_DEBIAN_RELEASE", "bookworm")
         self._id = hashlib.sha256(bytes(self._directory)).hexdigest()[:8]
         self._show = show
+        self._cases: list[Case] = []
+        self._playbook_output: deque[str] = deque(maxlen=_LAST_LINES)
+
+    def run(self, step: str, check_mode: bool = False) -> bool:
+        """Run a step, and return whether it has changed something. The JUnit file passes only after a good verify."""
+        # Molecule runs destroy after each result, which must stay.
+        if step != "destroy":
+            write_error(self._directory, step, "it was interrupted")
+        try:
+            if check_mode:
+                raise ScenarioError("the scenario has no check mode. Use molecule test")
+            if os.geteuid() != 0:
+                raise ScenarioError("the scenario connects the networks of containers, which requires root")
+            changed: bool = getattr(self, step)()
+        except Exception as error:
+            if any(case.outcome == FAILURE for case in self._cases):
+                write_cases(self._directory, self._cases)
+            else:
+                write_error(self._directory, step, *str(error).splitlines(), *self._playbook_output)
+            raise
+        if step == "verify":
+            write_cases(self._directory, self._cases)
+        elif step != "destroy":
+            write_error(self._directory, "verify", f"it has not run. The last step was {step}",
+                        "Molecule also stops there if the step idempotence finds a change")
+        return changed
 
     def create(self) -> bool:
-        """Start and connect the containers. Each step returns whether it has changed something."""
-        plan = self._plan()
+        """Start and connect the containers."""
+        plan = self._plan
         self.destroy()
         names = {GATEWAY: "gateway", **{node.name: port_of(position) for position, node in enumerate(plan.nodes)}}
         containers = {name: f"nodenet-{self._id}-{suffix}" for name, suffix in names.items()}
@@ -79,25 +117,32 @@ class Scenario:
         for node in plan.nodes:
             self._exec(containers[node.name], "timeout", "120", "sh", "-c",
                        "until systemctl is-system-running | grep -qE 'running|degraded'; do sleep 0.2; done")
-        write_json(self._work / "created.json", {"containers": containers, "network": plan.network,
-                                                 "hosts": {node.host: containers[node.name] for node in plan.nodes}})
+        write_json(self._work / "created.json", {"containers": containers, "layout": _layout(plan)})
         return True
 
     def converge(self) -> bool:
         """Run the playbook apply. It has changed something if it says so, or if the rules differ afterwards."""
-        hosts = self._created["hosts"]
+        (self._work / "converged.json").unlink(missing_ok=True)
+        # Other variables can choose other hosts.
+        is_outdated = (self._read("created.json") or {}).get("layout") != _layout(self._plan)
+        if is_outdated:
+            self.create()
+        containers = self._read("created.json")["containers"]
+        hosts = {node.host: containers[node.name] for node in self._plan.nodes}
         before = [self._exec(container, "rules.py", "print") for container in hosts.values()]
         output = self._run_playbook(isolated_playbook("metal.nodenet.apply", self._settings, self._work, hosts, {}))
         after = [self._exec(container, "rules.py", "print") for container in hosts.values()]
+        write_json(self._work / "converged.json", _digest(self._plan))
         # Molecule reads the recap in the same way.
-        return before != after or re.search("changed=[1-9]", output) is not None
+        return is_outdated or before != after or re.search("changed=[1-9]", output) is not None
 
     def verify(self) -> bool:
         """Send the packets of all checks, one node after the other, and print the summary."""
-        plan, containers = self._plan(), self._created["containers"]
-        if plan.network != self._created["network"]:
-            raise ScenarioError("the nodes or addresses to test have changed since the containers were created. Run "
-                                "molecule destroy first")
+        plan = self._plan
+        if self._read("converged.json") != _digest(plan):
+            raise ScenarioError("the containers do not exist, or do not have the present hosts, addresses and "
+                                "variables. Run molecule converge first")
+        containers = self._read("created.json")["containers"]
         failed: list[tuple[Check, str]] = []
         for position, node in enumerate(plan.nodes):
             # An earlier run must not decide where a packet goes.
@@ -109,6 +154,7 @@ class Scenario:
             for sender in (node.name, GATEWAY):
                 failed += self._send(containers[sender], [check for check in plan.checks.all
                                                           if (check.host, check.sender) == (node.host, sender)])
+        self._cases += verify_cases(plan, failed)
         for line in summary(plan):
             self._show(line)
         if failed:
@@ -120,7 +166,8 @@ class Scenario:
 
     def destroy(self) -> bool:
         """Remove the containers, also those of earlier settings."""
-        (self._work / "created.json").unlink(missing_ok=True)
+        for name in ("created.json", "converged.json"):
+            (self._work / name).unlink(missing_ok=True)
         containers = self._run(["podman", "ps", "--all", "--quiet", f"--filter=label=metal.nodenet={self._id}"]).split()
         if containers:
             self._run(["podman", "rm", "--force", "--time=0", *containers])
@@ -130,22 +177,31 @@ class Scenario:
     def _settings(self) -> Settings:
         return read_settings(self._directory / "settings.yml", self._project)
 
-    @cached_property
-    def _created(self) -> Any:
-        try:
-            return json.loads((self._work / "created.json").read_text(encoding="utf-8"))
-        except FileNotFoundError:
-            raise ScenarioError("the containers do not exist. Run molecule converge first") from None
+    def _read(self, name: str) -> Any:
+        """Return what an earlier step has written, or None."""
+        path = self._work / name
+        return json.loads(path.read_text(encoding="utf-8")) if path.exists() else None
 
     def host_variables(self) -> dict[str, dict[str, Any]]:
-        """Return the ``VARIABLES`` that each host of the inventory has, as Ansible evaluates them."""
+        """Return the variables of each host, as Ansible evaluates them. Raises ``ScenarioError`` for wrong ones."""
         path = self._work / "host_variables.json"
         self._run(isolated_playbook(str(SHARED / "read_variables.yml"), self._settings, self._work, {},
-                                    {"variable_names": VARIABLES, "variables_file": str(path)}),
+                                    {"variables_file": str(path)}),
                   "cannot read the inventory. It is read without network access")
-        return {host: {name: given for name, given in zip(VARIABLES, values) if given is not None}
-                for host, values in json.loads(path.read_text(encoding="utf-8")).items()}
+        hosts: dict[str, InventoryHost] = self._read(path.name)
+        path.unlink()
+        by_host, by_problem = defaultdict(list), defaultdict(list)
+        for name, host in hosts.items():
+            for problem in variable_problems(host, self._settings):
+                by_host[name].append(problem)
+                by_problem[problem].append(name)
+        if by_problem:
+            self._cases += variable_cases(by_host)
+            raise ScenarioError("\n".join(["the inventory has wrong variables:", *(
+                f"{first_names(names)}: {problem}" for problem, names in by_problem.items())]))
+        return {name: host["variables"] for name, host in hosts.items()}
 
+    @cached_property
     def _plan(self) -> Plan:
         try:
             return make_plan(load_cluster(self._settings.cluster), self.host_variables(), self._settings)
@@ -185,5 +241,17 @@ class Scenario:
                 lines.append(line)
                 self._show(f"  | {line.rstrip()}")
         if process.returncode != 0:
+            self._playbook_output += (re.sub("\x1b\\[[0-9;]*m", "", line.rstrip()) for line in lines)
             raise ScenarioError(f"the playbook {argv[-1]} has failed. Its output is above")
         return "".join(lines)
+
+
+def _layout(plan: Plan) -> list[Any]:
+    """Return what the containers are created from."""
+    return [[node.name for node in plan.nodes], plan.network]
+
+
+def _digest(plan: Plan) -> str:
+    """Return a text that changes with the containers, and with the variables that converge applies to them."""
+    content = [_layout(plan), {node.host: node.variables for node in plan.nodes}]
+    return hashlib.sha256(json.dumps(content, sort_keys=True).encode()).hexdigest()

@@ -26,9 +26,10 @@ class Settings:
     inventory: list[str] = field(default_factory=list)
     cluster: list[str] = field(default_factory=list)
     hosts: list[str] = field(default_factory=list)
-    max_hosts: int = 2
+    max_hosts: int | None = None
     max_services: int = 100
     skip: list[str] = field(default_factory=list)
+    own_variables: list[str] = field(default_factory=list)
 
     def skips(self, text: str) -> bool:
         """Return whether a pattern of ``skip`` matches the name of a Service or of a check."""
@@ -37,7 +38,7 @@ class Settings:
 
 _TEXTS = {"type": "list", "elements": "str"}
 _SPEC: dict[str, Any] = {"inventory": _TEXTS, "cluster": _TEXTS, "hosts": _TEXTS, "max_hosts": {"type": "int"},
-                         "max_services": {"type": "int"}, "skip": _TEXTS}
+                         "max_services": {"type": "int"}, "skip": _TEXTS, "own_variables": _TEXTS}
 
 
 def read_settings(path: Path, project: Path) -> Settings:

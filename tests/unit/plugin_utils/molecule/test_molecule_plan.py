@@ -9,6 +9,7 @@ from copy import deepcopy
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule import services
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.junit import verify_cases
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import make_plan, summary
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import (
     ScenarioError,
@@ -106,6 +107,63 @@ def test_hosts_of_different_groups_are_chosen_first():
              "node-2.example.org": {"group_names": ["workers"]}, "c": {"node_name": "control-1"}}
     assert [(node.host, node.name) for node in make_plan(ITEMS, hosts, Settings()).nodes] == [
         ("a", "node-1"), ("c", "control-1")]
+
+
+def workers(count):
+    """Return an export with more Nodes, and hosts whose variables differ only in their own names and addresses."""
+    addresses = {f"work-{number}": f"172.18.9.{number}" for number in range(1, count + 1)}
+    nodes = [{"kind": "Node", "metadata": {"name": name},
+              "status": {"addresses": [{"type": "InternalIP", "address": address}]}}
+             for name, address in addresses.items()]
+    return ITEMS + nodes, {name: {"node_name": name, "node_addresses": [address], "ansible_host": address}
+                           for name, address in addresses.items()}
+
+
+def test_each_set_of_variables_gets_a_container():
+    items, hosts = workers(9)
+    assert len(make_plan(items, hosts, Settings()).nodes) == 2
+    hosts["work-5"]["kube_nat_mode"] = "nftables"
+    hosts["work-7"]["kube_nat_nodeport_addresses"] = ["10.0.0.0/24"]
+    hosts["work-9"]["node_name"] = "work-8"
+    plan = make_plan(items, hosts, Settings())
+    assert [node.host for node in plan.nodes] == ["work-1", "work-5", "work-7", "work-9"]
+    assert "  hosts with the same variables: work-2, work-3, work-4, work-6, work-8" in summary(plan)
+    assert not plan.hosts.untested
+
+
+def test_a_variable_with_many_values_does_not_use_up_the_containers():
+    items, hosts = workers(30)
+    for position, variables in enumerate(hosts.values()):
+        variables["node_labels"] = {"rack": str(position % 15)}
+    hosts["work-16"]["kube_nat_masquerade_bit"] = 3
+    plan = make_plan(items, hosts, Settings())
+    assert len(plan.nodes) == 6
+    assert "work-16" in [node.host for node in plan.nodes]
+    printed = "\n".join(summary(plan)).replace(":", ",")
+    assert len(plan.hosts.untested) > 8
+    assert all(f" {host}," in printed for host in plan.hosts.untested)
+
+
+@pytest.mark.parametrize(("settings", "cause"), [({"max_hosts": 1}, "max_hosts"),
+                                                 ({"hosts": ["work-1"]}, "the setting hosts")])
+def test_hosts_whose_variables_are_not_tested_are_named(settings, cause):
+    items, hosts = workers(5)
+    hosts["work-3"]["kube_nat_mode"] = "nftables"
+    hosts["work-4"]["node_kube_nat"] = False
+    hosts["work-5"]["node_state"] = "absent"
+    plan = make_plan(items, {**hosts, "database": {}, "localhost": {}}, Settings(**settings))
+    assert list(summary(plan))[-4:] == [
+        "Hosts whose variables were validated, but not tested with packets:", "  database: no Node in the export",
+        f"  work-3: different from work-1 in kube_nat_mode, and left out by {cause}",
+        "  work-4, work-5: no rules, because of node_kube_nat or node_state"]
+    assert {case.host: case.outcome for case in verify_cases(plan, []) if case.host.endswith(": variables")} == {
+        "work-2: variables": "", **{f"{host}: variables": "skipped" for host in plan.hosts.untested}}
+
+
+def test_a_host_without_rules_gets_no_container():
+    items, hosts = workers(2)
+    hosts["work-1"]["node_kube_nat"] = False
+    assert [node.host for node in make_plan(items, hosts, Settings()).nodes] == ["work-2"]
 
 
 @pytest.mark.parametrize(("hosts", "settings", "message"), [

@@ -1,0 +1,32 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Writes the variables of all hosts to a file. Only read_variables.yml uses it."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any
+
+from ansible.plugins.action import ActionBase
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import read_host
+
+
+class ActionModule(ActionBase):
+    """Write the file that the option ``dest`` names."""
+
+    _requires_connection = False
+
+    def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
+        """Evaluate the variables of each host in this process, so that no host needs a connection plugin."""
+        hostvars = (task_vars or {})["hostvars"]
+        hosts = {}
+        for host in hostvars:
+            raw = {**hostvars.raw_get(host), "hostvars": hostvars}
+            hosts[host] = read_host(host, raw, self._templar.copy_with_new_env(available_variables=raw))
+        path = Path(self._task.args["dest"])
+        # Values can come from a vault.
+        path.touch(mode=0o600)
+        path.write_text(json.dumps(hosts, default=str), encoding="utf-8")
+        return {"changed": True}

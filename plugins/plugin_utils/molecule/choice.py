@@ -1,0 +1,103 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Chooses the hosts that get a container, so that they have as many of the inventory's values as possible."""
+
+from __future__ import annotations
+
+import json
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from ansible.constants import LOCALHOST
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export, value, varied
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node, find_nodes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
+from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import DESCRIBING
+
+#: The number of hosts without the setting max_hosts.
+_FEWEST, _MOST = 2, 6
+#: The name and the value of each variable that differs between hosts. An unset variable has an empty text.
+_Variant = frozenset[tuple[str, str]]
+
+
+@dataclass(frozen=True)
+class HostChoice:
+    """The hosts that get a container, and what that means for each of the others."""
+
+    nodes: list[Node]
+    #: The chosen host that has the same variables.
+    same_as: dict[str, str] = field(default_factory=dict)
+    #: The reason why no packet tests the variables of a host.
+    untested: dict[str, str] = field(default_factory=dict)
+
+
+def choose_hosts(export: Export, hosts: Mapping[str, Mapping[str, Any]], settings: Settings) -> HostChoice:
+    """Return the choice. ``hosts`` has the variables of each host. Raises ``ScenarioError``."""
+    nodes = find_nodes(export, hosts, settings)
+    variants = _variants(nodes)
+    if settings.hosts:
+        chosen = [node for node in nodes if node.host in settings.hosts]
+    else:
+        endpoints = Counter(endpoint.node for endpoints in export.endpoints.values() for endpoint in endpoints)
+        busiest_first = sorted([node for node in nodes if node.gets_rules] or nodes,
+                               key=lambda node: -endpoints[node.name])
+        candidates = varied(busiest_first, lambda node: tuple(node.variables.get("group_names", ())))
+        needed = len({variants[node.host] for node in candidates})
+        chosen = _most_different(candidates, variants, settings.max_hosts or min(max(needed, _FEWEST), _MOST))
+
+    choice = HostChoice(sorted(chosen, key=lambda node: node.host))
+    tested = [node.host for node in choice.nodes]
+    by_host = {node.host: node for node in nodes}
+    for host in sorted(set(hosts) - {*LOCALHOST, *tested}):
+        if host not in by_host:
+            choice.untested[host] = "no Node in the export"
+        elif not by_host[host].gets_rules:
+            choice.untested[host] = "no rules, because of node_kube_nat or node_state"
+        else:
+            nearest = min(tested, key={other: len(variants[host] - variants[other]) for other in tested}.__getitem__)
+            names = sorted(name for name, _text in variants[host] - variants[nearest])
+            if names:
+                choice.untested[host] = (f"different from {nearest} in {', '.join(names)}, and left out by "
+                                         f"{'the setting hosts' if settings.hosts else 'max_hosts'}")
+            else:
+                choice.same_as[host] = nearest
+    return choice
+
+
+def _variants(nodes: Sequence[Node]) -> dict[str, _Variant]:
+    """Return the variant of each host."""
+    texts = {node.host: _comparable(node) for node in nodes}
+    names = {name for of_host in texts.values() for name in of_host}
+    differing = [name for name in names if len({of_host.get(name) for of_host in texts.values()}) > 1]
+    return {host: frozenset((name, of_host.get(name, "")) for name in differing) for host, of_host in texts.items()}
+
+
+def _comparable(node: Node) -> dict[str, str]:
+    """Return the variables as texts that are equal for two hosts if each has the name or address of its own Node."""
+    texts = {name: json.dumps(given, sort_keys=True) for name, given in node.variables.items()
+             if name not in DESCRIBING}
+    own_values = {"name": [node.name], "address": node.addresses, "pods": value(node.item, "spec", "podCIDRs") or ()}
+    for kind, values in own_values.items():
+        for position, own in enumerate(values):
+            texts = {name: text.replace(json.dumps(own), f"<{kind} {position}>") for name, text in texts.items()}
+    return texts
+
+
+def _most_different(candidates: Sequence[Node], variants: Mapping[str, _Variant], count: int) -> list[Node]:
+    """Return the first candidate, and then each time the one that adds the most to those before it."""
+    values_of = Counter(name for name, _text in frozenset().union(*variants.values()))
+    chosen, remaining = [candidates[0]], list(candidates[1:])
+
+    def gain(node: Node) -> tuple[float, bool]:
+        tested = [variants[other.host] for other in chosen]
+        # A variable with many values, such as the label of a rack, must not use up all containers.
+        new_values = sum(sorted(1 / values_of[name] for name, _text in variants[node.host].difference(*tested)))
+        return new_values, variants[node.host] not in tested
+
+    while remaining and len(chosen) < count:
+        chosen.append(max(remaining, key=gain))
+        remaining.remove(chosen[-1])
+    return chosen
