@@ -12,7 +12,13 @@ from pathlib import Path
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import Check
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import Plan, failure_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.junit import ERROR, FAILURE, SKIPPED, Case, format_junit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.report.junit import (
+    ERROR,
+    FAILURE,
+    SKIPPED,
+    Case,
+    format_junit,
+)
 
 FILE_NAME = "nodenet-junit.xml"
 
