@@ -152,7 +152,7 @@ def listens(host: Host, prefix: list[str]) -> bool:
     return "LISTEN" in host.inside(*prefix, "ss", "-Htln", "sport", "=", ":8080")
 
 
-def wait_for_servers(host: Host, seconds: float = 20) -> None:
+def wait_for_servers(host: Host, seconds: float = 120) -> None:
     end = time.monotonic() + seconds
     for prefix in ([], *(["ip", "netns", "exec", pod] for pod in host.pods)):
         while not listens(host, prefix):

@@ -3,13 +3,10 @@
 inventory: inventory.yml
 cluster: cluster.json
 
-# The hosts that get a container. By default, each set of variables gets one, with at least 2 and at most 6 in all.
+# The hosts that get a container. By default, the scenario chooses max_hosts of them.
 # hosts: [node-1, node-2]
-# max_hosts: 10
+# max_hosts: 2
 # max_services: 100
 
 # Services and checks that are not meant to work.
 # skip: ["test/*"]
-
-# Variables that only look like those of metal.nodenet.
-# own_variables: [node_names]
