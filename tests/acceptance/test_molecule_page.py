@@ -39,6 +39,7 @@ def inventory(production):
                                "ansible_python_interpreter": "/opt/bin/python"},
         "group_vars/nodes.yml": {
             "nodenet_cluster_api": {"kubeconfig": "kubeconfig"}, "nodenet_current_endpoints": True,
+            "nodenet_strict": True,
             "nodenet_probes": [{"name": "API", "from": "controller",
                                 "tcp": {"host": "127.0.0.1", "port": production.port}}],
             "node_name": "{{ inventory_hostname }}", "node_calico_nat": True, "node_persistence": False,
