@@ -92,7 +92,7 @@ class Controller:
             "vars": {"ansible_user": "admin", "ansible_private_key_file": str(folder / "key"),
                      "ansible_ssh_common_args": f"-o UserKnownHostsFile={folder}/known_hosts",
                      "ansible_pipelining": True, "ansible_python_interpreter": "/usr/bin/python3",
-                     "nodenet_cluster_file": "cluster.json"}}}))
+                     "nodenet_cluster_file": "cluster.json", "nodenet_commit_confirm_timeout": 900}}}))
         listing = self.run("metal.nodenet.apply", _HOSTS, {}, "--list-tasks")[1]
         assert Path(re.findall(r"playbook: (.*)", listing)[0]).resolve().is_relative_to(tree.resolve()), listing
 
