@@ -13,12 +13,18 @@ from pathlib import Path
 from xml.etree import ElementTree
 
 import pytest
+from support.ci_jobs import Job
 from support.user_repository import TOP, Production, exported_items, write_files
 
 PAGE = (TOP / "docs/molecule.md").read_text()
 #: Prints the rules in the containers of the scenario.
 ALL_RULES = """label=metal.nodenet=$(printf %s "$(pwd -P)/molecule/nodenet" | sha256sum | cut -c1-8)
 for name in $(podman ps --quiet --filter "label=$label"); do podman exec "$name" rules.py print; done"""
+#: The job of a pull request has only the password of the export.
+FOR_CI = """ansible-playbook -i localhost, metal.nodenet.molecule_init -e nodenet_ci=github
+echo for the test >../test-password; echo other >../other-password
+ansible-vault encrypt --vault-password-file ../test-password cluster.json
+ansible-vault encrypt_string --vault-password-file ../other-password -n ansible_become_password x >>group_vars/all.yml"""
 
 
 def blocks(language):
@@ -83,9 +89,13 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
     with Production() as production:
         write_files(repository, inventory(production))
         shell(setup)
+        shell(FOR_CI)
         shell("git add --all")
 
-        output = shell(test)
+        job = Job(repository, "github", "molecule", NODENET_TEST_VAULT_PASSWORD="for the test")
+        assert job.steps[-1].commands.endswith(test)
+        output = job.run()
+        assert [path.name for path in job.artifacts()] == ["nodenet-junit.xml"]
         for host in ("node-1", "second"):
             assert f"Tested on {host}" in output
         for kind in ("cluster IP from a pod", "node port", "external IP", "load-balancer IP", "masquerading",
@@ -97,6 +107,7 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
         assert junit_cases(repository, "failure") == junit_cases(repository, "error") == []
         assert shell("git diff --name-only; git ls-files --others") == "molecule/nodenet/nodenet-junit.xml\n"
 
+        shell("ansible-vault decrypt --vault-password-file ../test-password cluster.json")
         try:
             shell("molecule create -s nodenet")
             # Now control-1 has variables that no other host has, so converge must add its container.

@@ -11,6 +11,7 @@ from typing import Any
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.scenario import Scenario
+from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import use_vault_passwords
 
 
 class ActionModule(ActionBase):
@@ -21,4 +22,5 @@ class ActionModule(ActionBase):
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Return whether the step has changed something."""
+        use_vault_passwords(self._loader)
         return {"changed": Scenario(os.environ, Display().display).run(self._task.args["step"], self._task.check_mode)}
