@@ -5,5 +5,5 @@ minor_changes:
   - Exports, saved files and archives on the controller can be encrypted with Ansible Vault.
   - If a module fails without root or the capability ``NET_ADMIN``, its message says so, and names ``become``.
 bugfixes:
-  - An encrypted file in the directory of a cluster was skipped with a warning, so the rules of its objects were removed.
+  - An encrypted file in the directory of a cluster was skipped with a warning, so its objects lost their rules.
     It is now read, and it is an error if the run has no password for it.

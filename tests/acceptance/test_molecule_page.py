@@ -24,7 +24,8 @@ for name in $(podman ps --quiet --filter "label=$label"); do podman exec "$name"
 FOR_CI = """ansible-playbook -i localhost, metal.nodenet.molecule_init -e nodenet_ci=github
 echo for the test >../test-password; echo other >../other-password
 ansible-vault encrypt --vault-password-file ../test-password cluster.json
-ansible-vault encrypt_string --vault-password-file ../other-password -n ansible_become_password x >>group_vars/all.yml"""
+ansible-vault encrypt_string --vault-password-file ../other-password -n ansible_become_password x >>group_vars/all.yml
+"""
 
 
 def blocks(language):
