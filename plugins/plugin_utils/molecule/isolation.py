@@ -29,6 +29,8 @@ _KEPT_ENVIRONMENT = ("ANSIBLE_VAULT_", "ANSIBLE_HOME", "ANSIBLE_FORCE_COLOR", "A
 _CONTROLLER = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
 #: Variables of the user that describe real machines, or that protect real traffic. docs/molecule.md lists them.
 _REPLACED: dict[str, Any] = {
+    # Ansible decrypts these for each task, but a pull request does not get their vault password.
+    **dict.fromkeys(("ansible_password", "ansible_ssh_pass", "ansible_become_password", "ansible_become_pass"), ""),
     "ansible_become": False, "ansible_shell_type": "sh", "ansible_shell_executable": "/bin/sh",
     "ansible_pipelining": True, "persistence_python": "", "prerequisites_install": False,
     "prerequisites_br_netfilter": False,
