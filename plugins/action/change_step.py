@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.modules.change_step import DOCUMENTATION
-from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import check_variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.step import Step
+from ..modules.change_step import DOCUMENTATION
+from ..plugin_utils.arguments import documented_arguments
+from ..plugin_utils.change.host_pattern import check_variables
+from ..plugin_utils.step import Step
 
 
 class ActionModule(Step):

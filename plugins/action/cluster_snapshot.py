@@ -14,47 +14,34 @@ from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.validation import check_type_dict
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import in_one_group
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError, is_name
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import (
-    PROXY_KINDS,
-    describe_missing,
-    kinds_read,
-    missing_kinds,
-    with_markers,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import Listing
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import enables_floating_ips
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.modules.cluster_snapshot import DOCUMENTATION
-from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.recorder import start_recorder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import no_garbage_collection
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.overlaps import find_overlaps, read_ranges
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import (
-    beside_snapshot,
-    pod_names,
-    write_pod_names,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import compress, reduce_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import select, title
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import Guards, SnapshotFolder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.api import read_workloads
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import (
-    BLOCKS,
-    CALICO_RESOURCES,
-    WORKLOAD_RESOURCES,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import store_workloads
+
+from ..module_utils.cluster.calico_locks import in_one_group
+from ..module_utils.cluster.fields import ObjectError, is_name
+from ..module_utils.cluster.file import ClusterFileError
+from ..module_utils.cluster.kept_fields import KEPT_FIELDS
+from ..module_utils.cluster.kinds import PROXY_KINDS, describe_missing, kinds_read, missing_kinds, with_markers
+from ..module_utils.cluster.listing import Listing
+from ..module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
+from ..module_utils.cluster.reduce import has_calico
+from ..module_utils.felix.detect.sources import enables_floating_ips
+from ..module_utils.messages import short_repr
+from ..modules.cluster_snapshot import DOCUMENTATION
+from ..plugin_utils.arguments import documented_arguments
+from ..plugin_utils.audit.recorder import start_recorder
+from ..plugin_utils.cluster.api import read_api
+from ..plugin_utils.cluster.file import no_garbage_collection
+from ..plugin_utils.cluster.overlaps import find_overlaps, read_ranges
+from ..plugin_utils.cluster.pod_names import beside_snapshot, pod_names, write_pod_names
+from ..plugin_utils.cluster.reduce import compress, reduce_objects
+from ..plugin_utils.cluster.selection import select, title
+from ..plugin_utils.cluster.snapshot import Guards, SnapshotFolder
+from ..plugin_utils.cluster.sources import find_on_controller, load_cluster
+from ..plugin_utils.cluster.time_limit import TimeLimit
+from ..plugin_utils.files import file_errors
+from ..plugin_utils.unknown_variables import warn_about_unknown
+from ..plugin_utils.workloads.api import read_workloads
+from ..plugin_utils.workloads.fields import BLOCKS, CALICO_RESOURCES, WORKLOAD_RESOURCES
+from ..plugin_utils.workloads.store import store_workloads
 
 _SOURCES = ("file", "objects", "api")
 

@@ -12,18 +12,19 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
-from ansible_collections.metal.nodenet.plugins.modules.collect_archive import DOCUMENTATION
-from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.collect import objects_to_collect, write_archive
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import beside_snapshot, read_pod_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import stored_objects
+
+from ..module_utils.cluster.file import ClusterFileError
+from ..module_utils.cluster.kinds import kinds_read
+from ..modules.collect_archive import DOCUMENTATION
+from ..plugin_utils.arguments import documented_arguments
+from ..plugin_utils.bundles.collect import objects_to_collect, write_archive
+from ..plugin_utils.cluster.api import read_api
+from ..plugin_utils.cluster.file import load_items
+from ..plugin_utils.cluster.pod_names import beside_snapshot, read_pod_names
+from ..plugin_utils.cluster.sources import find_on_controller, load_cluster
+from ..plugin_utils.files import file_errors
+from ..plugin_utils.report.output import show
+from ..plugin_utils.workloads.store import stored_objects
 
 
 class ActionModule(ActionBase):

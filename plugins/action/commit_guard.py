@@ -12,12 +12,13 @@ from functools import partial
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.armed_guards import noting_guard
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost, reconnect
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module, send_agent
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables, task_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+
+from ..plugin_utils.change.armed_guards import noting_guard
+from ..plugin_utils.change.connection import failing_if_lost, reconnect
+from ..plugin_utils.node.agent import execute_module, send_agent
+from ..plugin_utils.option_variables import rewrite_messages
+from ..plugin_utils.settings import Variables, task_options
+from ..plugin_utils.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):

@@ -14,39 +14,40 @@ from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleE
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RUN_FAILED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import ProbeRequest, ProbeResponse
-from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot, explain_step
-from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import has_members
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import ignored_pattern
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import no_garbage_collection
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller, load_cluster
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import answer_of, format_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.api import read_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import Names, parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.nodes import proxy_params, state_request
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.page import render_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probes import Probes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.progress import Progress
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
-from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_node_name
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.audit_code import audit_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.client import delete_pods
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import use_pod
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import wants_pod
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import print_report
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NODE_UNREACHABLE, error_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import KUBE_PROXY, Variables, audit_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import use_vault_passwords
+
+from ..module_utils.audit.drift import RUN_FAILED
+from ..module_utils.diagnosis.cause import Cause
+from ..module_utils.kube_proxy.arguments import ProxyParams
+from ..module_utils.messages import one_line, short_repr
+from ..module_utils.netfilter.errors import NetfilterError
+from ..module_utils.probes.model import ProbeRequest, ProbeResponse
+from ..modules import cluster_snapshot, explain_step
+from ..plugin_utils.arguments import documented_arguments
+from ..plugin_utils.bundles.contents import has_members
+from ..plugin_utils.change.host_pattern import ignored_pattern
+from ..plugin_utils.cluster.file import no_garbage_collection
+from ..plugin_utils.cluster.sources import find_on_controller, load_cluster
+from ..plugin_utils.explain.answer import answer_of, format_answer
+from ..plugin_utils.explain.api import read_objects
+from ..plugin_utils.explain.follow import Follower
+from ..plugin_utils.explain.names import Names, parse_names
+from ..plugin_utils.explain.nodes import proxy_params, state_request
+from ..plugin_utils.explain.page import render_answer
+from ..plugin_utils.explain.probes import Probes
+from ..plugin_utils.explain.progress import Progress
+from ..plugin_utils.explain.question import look_up
+from ..plugin_utils.files import write_private
+from ..plugin_utils.kubespray import kubespray_node_name
+from ..plugin_utils.node.audit_code import audit_arguments
+from ..plugin_utils.node.python import run_on_node
+from ..plugin_utils.option_variables import replacing_options
+from ..plugin_utils.pod_access.client import delete_pods
+from ..plugin_utils.pod_access.connection import use_pod
+from ..plugin_utils.pod_access.variables import wants_pod
+from ..plugin_utils.report.output import print_report
+from ..plugin_utils.report.results import NODE_UNREACHABLE, error_of
+from ..plugin_utils.settings import KUBE_PROXY, Variables, audit_options
+from ..plugin_utils.vault import use_vault_passwords
 
 _SOURCES = ("file", "objects", "api")
 #: The variables that explain.yml passes to options.

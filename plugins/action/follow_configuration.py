@@ -12,16 +12,17 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.filter.api_access import api_access
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.options import parse_options, split_address
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError, without_credentials
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import FOLLOW_OPTIONS
-from ansible_collections.metal.nodenet.plugins.modules.follow_configuration import DOCUMENTATION
-from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.rights import write_rights
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import IGNORED_BY_FOLLOW
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+
+from ..filter.api_access import api_access
+from ..module_utils.agent.follow.options import parse_options, split_address
+from ..module_utils.cluster.api_client import ApiError, without_credentials
+from ..module_utils.stored.format import StateError
+from ..module_utils.stored.formats import FOLLOW_OPTIONS
+from ..modules.follow_configuration import DOCUMENTATION
+from ..plugin_utils.arguments import documented_arguments
+from ..plugin_utils.cluster.rights import write_rights
+from ..plugin_utils.cluster.selection import IGNORED_BY_FOLLOW
+from ..plugin_utils.settings import Variables
 
 #: File names on the node, by key of the filter api_access.
 _FILES = {"ca": "ca.crt", "token": "token", "certificate": "client.crt", "key": "client.key"}

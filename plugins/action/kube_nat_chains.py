@@ -13,20 +13,21 @@ from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, CACHE_SUFFIX
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.host_nodes import node_candidates
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
-from ansible_collections.metal.nodenet.plugins.plugin_utils.loop_items import replaced_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.module_task import run_task
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import execute_module
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import use_pod
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Options, Variables
+
+from ..module_utils.cluster.file import ClusterFileError
+from ..module_utils.commands.module_exit import WARNINGS
+from ..module_utils.state_dir import CACHE, CACHE_SUFFIX
+from ..plugin_utils.cluster.host_nodes import node_candidates
+from ..plugin_utils.cluster.pod_names import name_endpoints
+from ..plugin_utils.cluster.reduce import ReducedFile, reduce_files
+from ..plugin_utils.cluster.sources import find_on_controller
+from ..plugin_utils.loop_items import replaced_items
+from ..plugin_utils.module_task import run_task
+from ..plugin_utils.node.agent import execute_module
+from ..plugin_utils.node.transfer import ensure_on_node, remote_state_dir
+from ..plugin_utils.option_variables import rewrite_messages
+from ..plugin_utils.pod_access.connection import use_pod
+from ..plugin_utils.settings import Options, Variables
 
 display = Display()
 

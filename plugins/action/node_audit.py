@@ -15,65 +15,41 @@ from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import proxy_imports  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.audit import ModuleAudit
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import read_file
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Workloads
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import (
-    AuditRequest,
-    AuditResponse,
-    audit_node,
-    decompress,
-    unpack,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE, SUMMARY
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
-    FAILED,
-    worst_verdict,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from ansible_collections.metal.nodenet.plugins.modules.node_audit import DOCUMENTATION
-from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.busy import audit_once, audit_with_changes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import (
-    Collected,
-    read_collected,
-    services_digest,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.recent import read_recent
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.collect import keep_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items, no_garbage_collection
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.host_nodes import node_candidates
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import name_endpoints
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import ReducedFile, reduce_files
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_on_controller
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.audit_code import audit_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import rewrite_messages
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import use_pod
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.pending import FINISHED
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import (
-    SUSPICIOUS_INPUT,
-    UNREACHABLE,
-    Recorder,
-    error_of,
-    without_index,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import (
-    KUBE_PROXY,
-    Variables,
-    audit_options,
-    audited_modules,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
-from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import use_vault_passwords
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import workloads_of_node
+
+from ..module_utils.audit.audit import ModuleAudit
+from ..module_utils.cluster.file import read_file
+from ..module_utils.cluster.workloads import Workloads
+from ..module_utils.commands.arguments import ARGUMENTS
+from ..module_utils.commands.node_audit import AuditRequest, AuditResponse, audit_node, decompress, unpack
+from ..module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ..module_utils.diagnosis.summary import NODE, SUMMARY
+from ..module_utils.finding import FAILED, worst_verdict
+from ..module_utils.messages import short_repr
+from ..module_utils.netfilter.errors import NetfilterError
+from ..module_utils.reconcile.result import RunResult
+from ..modules.node_audit import DOCUMENTATION
+from ..plugin_utils.arguments import documented_arguments
+from ..plugin_utils.audit.busy import audit_once, audit_with_changes
+from ..plugin_utils.audit.collected import Collected, read_collected, services_digest
+from ..plugin_utils.audit.recent import read_recent
+from ..plugin_utils.bundles.collect import keep_node
+from ..plugin_utils.bundles.saves import find_node
+from ..plugin_utils.cluster.file import load_items, no_garbage_collection
+from ..plugin_utils.cluster.host_nodes import node_candidates
+from ..plugin_utils.cluster.pod_names import name_endpoints
+from ..plugin_utils.cluster.reduce import ReducedFile, reduce_files
+from ..plugin_utils.cluster.sources import find_on_controller
+from ..plugin_utils.files import once_per_run
+from ..plugin_utils.node.audit_code import audit_arguments
+from ..plugin_utils.node.python import run_on_node
+from ..plugin_utils.option_variables import rewrite_messages
+from ..plugin_utils.pod_access.connection import use_pod
+from ..plugin_utils.report.pending import FINISHED
+from ..plugin_utils.report.results import SUSPICIOUS_INPUT, UNREACHABLE, Recorder, error_of, without_index
+from ..plugin_utils.settings import KUBE_PROXY, Variables, audit_options, audited_modules
+from ..plugin_utils.unknown_variables import warn_about_unknown
+from ..plugin_utils.vault import use_vault_passwords
+from ..plugin_utils.workloads.store import workloads_of_node
 
 display = Display()
 # Ansible imports this file once, and runs it for each host.

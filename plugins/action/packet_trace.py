@@ -8,7 +8,8 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.plugins.action.normal import ActionModule as NormalAction
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
+
+from ..plugin_utils.node.python import run_on_node
 
 
 class ActionModule(NormalAction):

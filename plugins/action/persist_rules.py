@@ -8,15 +8,16 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.persist_rules import NEEDS_AGENT, PersistOptions
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.connection import failing_if_lost
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent import send_agent
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive import agent_archive
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import NEWER_PYTHON, run_on_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.role_task import checked_arguments, shown_result
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options, rewrite_messages
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+
+from ..module_utils.commands.persist_rules import NEEDS_AGENT, PersistOptions
+from ..plugin_utils.change.connection import failing_if_lost
+from ..plugin_utils.node.agent import send_agent
+from ..plugin_utils.node.agent_archive import agent_archive
+from ..plugin_utils.node.python import NEWER_PYTHON, run_on_node
+from ..plugin_utils.node.role_task import checked_arguments, shown_result
+from ..plugin_utils.option_variables import replacing_options, rewrite_messages
+from ..plugin_utils.settings import Variables
+from ..plugin_utils.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):

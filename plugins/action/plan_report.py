@@ -8,8 +8,9 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.write import ARGUMENTS, write_report
+
+from ..plugin_utils.report.results import results_folder
+from ..plugin_utils.report.write import ARGUMENTS, write_report
 
 
 class ActionModule(ActionBase):

@@ -10,19 +10,16 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
-from ansible_collections.metal.nodenet.plugins.filter.route_localnet import route_localnet
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_node import MISSING, PrepareOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import AFTER_RULES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.packages import package_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import (
-    NEWER_PYTHON,
-    run_on_node,
-    with_interpreter,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.role_task import checked_arguments, shown_result
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import PACKAGE_ACTION, keeping_limit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import evaluate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+
+from ..filter.route_localnet import route_localnet
+from ..module_utils.commands.prepare_node import MISSING, PrepareOptions
+from ..module_utils.system.localnet import AFTER_RULES
+from ..plugin_utils.node.packages import package_names
+from ..plugin_utils.node.python import NEWER_PYTHON, run_on_node, with_interpreter
+from ..plugin_utils.node.role_task import checked_arguments, shown_result
+from ..plugin_utils.node.time_limit import PACKAGE_ACTION, keeping_limit
+from ..plugin_utils.templating import evaluate
+from ..plugin_utils.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):

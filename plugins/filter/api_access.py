@@ -12,9 +12,10 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import without_credentials
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import read_context
+
+from ..module_utils.cluster.api_client import without_credentials
+from ..module_utils.cluster.file import ClusterFileError
+from ..plugin_utils.cluster.kubeconfig import read_context
 
 
 def api_access(path: str, context: str = "", token: str = "") -> dict[str, str]:

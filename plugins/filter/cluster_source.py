@@ -9,9 +9,9 @@ import os
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.filter.read_plan import read_plan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import is_kubespray, kubespray_api
-from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import as_literal
+from ..plugin_utils.kubespray import is_kubespray, kubespray_api
+from ..plugin_utils.templating import as_literal
+from .read_plan import read_plan
 
 
 def cluster_source(given: Mapping[str, Any]) -> dict[str, Any]:

@@ -9,8 +9,9 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError, read_host
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
+
+from ..plugin_utils.report.fleet import ReportError, read_host
+from ..plugin_utils.report.results import results_folder
 
 
 def differing_hosts(path: str) -> list[str]:

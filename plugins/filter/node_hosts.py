@@ -11,9 +11,10 @@ from typing import Any
 from ansible import context
 from ansible.errors import AnsibleFilterError
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils import kubespray
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import pattern_problem
-from ansible_collections.metal.nodenet.plugins.plugin_utils.selection.whole_playbook import selection_problem
+
+from ..plugin_utils import kubespray
+from ..plugin_utils.change.host_pattern import pattern_problem
+from ..plugin_utils.selection.whole_playbook import selection_problem
 
 
 def node_hosts(groups: Mapping[str, Sequence[str]], pattern: Any = None, required: bool = False,

@@ -9,10 +9,11 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report import plan_file
+
+from ..module_utils.agent.last_applied import MODULE_ORDER
+from ..module_utils.cluster.file import ClusterFileError
+from ..module_utils.stored.format import StateError
+from ..plugin_utils.report import plan_file
 
 
 def read_plan(path: str, host: str = "", snapshot: str = "") -> dict[str, Any]:

@@ -9,10 +9,11 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import layout_of
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY, ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+
+from ..module_utils.kube_proxy.detect.sources import layout_of
+from ..module_utils.kube_proxy.options import PRIMARY, ProxyOptions
+from ..module_utils.kube_proxy.versions import PROXY_VERSIONS
+from ..module_utils.netfilter.model import IPV4, IPV6
 
 
 def route_localnet(layout: str, nodeport_addresses: Sequence[str] = (), localhost_nodeports: bool = True) -> bool:

@@ -121,22 +121,19 @@ from ansible.constants import LOCALHOST
 from ansible.errors import AnsibleError, AnsibleParserError
 from ansible.plugins.inventory import BaseInventoryPlugin, Cacheable, Constructable
 from ansible.utils.path import unfrackpath
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import missing_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import saved_nodes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import split_paths
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.nodes import (
-    describe_nodes,
-    group_names,
-    internal_ip,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import as_text, typed_result
-from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import use_vault_passwords
+
+from ..module_utils.cluster.fields import ObjectError
+from ..module_utils.cluster.file import ClusterFileError
+from ..module_utils.cluster.kinds import missing_kinds
+from ..module_utils.messages import one_line
+from ..plugin_utils.bundles.saves import saved_nodes
+from ..plugin_utils.cluster.api import read_api
+from ..plugin_utils.cluster.kubeconfig import split_paths
+from ..plugin_utils.cluster.nodes import describe_nodes, group_names, internal_ip
+from ..plugin_utils.cluster.sources import load_cluster
+from ..plugin_utils.report.host_ranges import compact_hosts
+from ..plugin_utils.templating import as_text, typed_result
+from ..plugin_utils.vault import use_vault_passwords
 
 #: The group of all nodes.
 _GROUP = "nodes"

@@ -17,10 +17,10 @@ import time
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import try_to_lock, write_atomically
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import RUNTIME_RECORD
+from .netfilter.kernel.programs import node_path
+from .state_dir import try_to_lock, write_atomically
+from .stored.format import StateError
+from .stored.formats import RUNTIME_RECORD
 
 #: The status of the program that follows the cluster.
 FOLLOW_STATUS = "follow-status"

@@ -15,8 +15,8 @@ import os
 import tempfile
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import Format, StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import (
+from .stored.format import Format, StateError
+from .stored.formats import (
     CACHED_RESULT,
     FOLLOW_OPTIONS,
     FOLLOWED_OBJECTS,

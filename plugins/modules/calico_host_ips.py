@@ -244,9 +244,10 @@ failed_command:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.module import CALICO_HOST_IPS
+
+from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
+from ..module_utils.commands.run_module import run_module
+from ..module_utils.felix.host_ips.module import CALICO_HOST_IPS
 
 
 def main() -> None:

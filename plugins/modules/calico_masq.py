@@ -285,11 +285,12 @@ failed_command:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.task import with_single_entries
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.entries import MASQUERADE_ENTRIES
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.module import CALICO_MASQ
+
+from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
+from ..module_utils.commands.run_module import run_module
+from ..module_utils.felix.entries.task import with_single_entries
+from ..module_utils.felix.masquerade.entries import MASQUERADE_ENTRIES
+from ..module_utils.felix.masquerade.module import CALICO_MASQ
 
 
 def main() -> None:

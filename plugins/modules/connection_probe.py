@@ -76,12 +76,10 @@ detail:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.connection_probe import (
-    ProbeOptions,
-    probe_connection,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import exit_with
+
+from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
+from ..module_utils.commands.connection_probe import ProbeOptions, probe_connection
+from ..module_utils.commands.module_exit import exit_with
 
 
 def main() -> None:

@@ -52,9 +52,10 @@ kept_servers:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.ipvs_cleanup import clean_up_ipvs
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import exit_with
+
+from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
+from ..module_utils.commands.ipvs_cleanup import clean_up_ipvs
+from ..module_utils.commands.module_exit import exit_with
 
 
 def main() -> None:

@@ -436,10 +436,10 @@ failed_command:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import proxy_imports  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
+
+from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
+from ..module_utils.commands.run_module import run_module
+from ..module_utils.kube_proxy.module import KUBE_NAT_CHAINS
 
 
 def main() -> None:

@@ -121,9 +121,10 @@ installed:
 """
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import exit_with
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_agent import NodeAgentOptions, run
+
+from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
+from ..module_utils.commands.module_exit import exit_with
+from ..module_utils.commands.node_agent import NodeAgentOptions, run
 
 
 def main() -> None:

@@ -108,8 +108,9 @@ if __name__ == "__main__":
     gc.disable()
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.packed_code import import_from
+
+from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
+from ..module_utils.packed_code import import_from
 
 #: The option ``request`` has the packed code of these modules, the separator, and a packed ``AuditRequest``.
 PACKED_MODULES = ("commands.module_exit", "commands.node_audit")

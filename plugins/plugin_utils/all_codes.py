@@ -11,16 +11,7 @@ from functools import cache
 from importlib import import_module
 from pathlib import Path
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
-    BROKEN,
-    DRIFT,
-    ERROR,
-    INFO,
-    NOTE,
-    UNKNOWN,
-    WARNING,
-    Code,
-)
+from ..module_utils.finding import BROKEN, DRIFT, ERROR, INFO, NOTE, UNKNOWN, WARNING, Code
 
 _PLUGINS = Path(__file__).parents[1]
 _PACKAGE = __name__.rsplit(".", 2)[0]

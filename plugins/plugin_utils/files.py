@@ -15,7 +15,7 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ..module_utils.cluster.file import ClusterFileError
 
 _Value = TypeVar("_Value")
 _snapshot_name = re.compile(r"cluster-([0-9a-f]{64})\.json\.gz").fullmatch

@@ -11,7 +11,8 @@ import shutil
 from pathlib import Path
 
 import ansible.constants as C
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
+
+from .files import write_private
 
 
 class HostNotes:

@@ -10,7 +10,8 @@ from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from ansible.module_utils.parsing.convert_bool import boolean
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import ZONE_LABEL
+
+from ..module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 
 _NODE_GROUPS = ("kube_node", "kube_control_plane", "calico_rr", "kube-node", "kube-master", "calico-rr")
 Groups = Mapping[str, Sequence[str]]

@@ -9,7 +9,7 @@ import contextlib
 import sys
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ..module_utils.cluster.file import ClusterFileError
 
 
 @contextlib.contextmanager

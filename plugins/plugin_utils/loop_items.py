@@ -18,9 +18,10 @@ from typing import Any
 
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import first_names
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
+
+from ..module_utils.commands.arguments import ARGUMENTS
+from ..module_utils.messages import first_names
+from ..module_utils.netfilter.model import FAMILIES
 
 #: The options that have the entries of a module.
 _INPUTS = {"kube_nat_chains": ("services", "endpoint_slices", "cluster"), "calico_masq": ("pools", "cluster"),

@@ -10,11 +10,12 @@ from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.parsing.convert_bool import boolean
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.diff import with_explained_diff
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.pending import note_recorded
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, Recorder, without_index
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Options, Variables, task_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+
+from .report.diff import with_explained_diff
+from .report.pending import note_recorded
+from .report.results import UNREACHABLE, Recorder, without_index
+from .settings import Options, Variables, task_options
+from .unknown_variables import warn_about_unknown
 
 
 def run_task(task: Any, variables: Variables, run_module: Callable[[Options], dict[str, Any]]) -> dict[str, Any]:

@@ -13,7 +13,8 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
+
+from ..module_utils.messages import one_line, short_repr
 
 _COLLECTION = Path(__file__).resolve().parents[2]
 _TEMPLATES = _COLLECTION / "playbooks/files"

@@ -19,14 +19,15 @@ from typing import Any, NamedTuple
 from ansible.errors import AnsibleActionFail, AnsibleError, AnsibleUndefinedVariable
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import ZONE_LABEL
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH
-from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import HAS_TRUST, evaluate, is_defined
+
+from ..module_utils.agent.last_applied import MODULE_ORDER
+from ..module_utils.commands.arguments import ARGUMENTS
+from ..module_utils.kube_proxy.objects.cluster import ZONE_LABEL
+from ..module_utils.messages import short_repr
+from ..module_utils.state_dir import DEFAULT_PATH
+from .kubespray import kubespray_options
+from .option_variables import replacing_options
+from .templating import HAS_TRUST, evaluate, is_defined
 
 KUBE_PROXY = "kube_nat_chains"
 CALICO_MODULES = tuple(name for name in MODULE_ORDER if name != KUBE_PROXY)

@@ -10,11 +10,12 @@ from typing import Any, ClassVar
 
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+
+from ..module_utils.cluster.file import ClusterFileError
+from ..module_utils.stored.format import StateError
+from .report.fleet import ReportError
+from .settings import Variables
+from .unknown_variables import warn_about_unknown
 
 #: The errors that bad input causes. Their messages are complete.
 INPUT_ERRORS = (ClusterFileError, ReportError, StateError, OSError, ValueError)

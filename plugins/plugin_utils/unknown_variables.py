@@ -11,8 +11,9 @@ from pathlib import Path
 
 from ansible.module_utils.common.yaml import yaml_load
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import CALICO_MODULES, prefix_of, role_variables
+
+from ..module_utils.agent.last_applied import MODULE_ORDER
+from .settings import CALICO_MODULES, prefix_of, role_variables
 
 _ROLES = Path(__file__).resolve().parents[2] / "roles"
 #: Prefixes that only this collection uses. Other roles may use the remaining ones, so their names must be more similar.

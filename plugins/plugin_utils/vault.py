@@ -12,10 +12,11 @@ from typing import Any
 import ansible.constants as C
 from ansible.errors import AnsibleError
 from ansible.parsing.vault import AnsibleVaultFormatError, VaultLib
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import VAULT_MAGIC, InputFile
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run, write_private
+
+from ..module_utils.cluster.file import ClusterFileError
+from ..module_utils.files import limits
+from ..module_utils.files.content import VAULT_MAGIC, InputFile
+from .files import once_per_run, write_private
 
 #: The passwords of this run. Only Ansible's loader has them, and the code that reads files gets no loader.
 _vault = VaultLib()

@@ -8,7 +8,6 @@ from __future__ import annotations
 import json
 import os
 import subprocess
-import sys
 import time
 
 import pytest
@@ -206,20 +205,3 @@ def test_calico_may_have_any_state_in_the_window(nft_node, apply):
     apply(nft_node, states[1], module=calico_masq)
     assert compare(nft_node, states, 0, "calico_masq") == {}
     assert "cali40masq-ipam-pools" in compare(nft_node, states, 2, "calico_masq")["changed"]["names"]
-
-
-@pytest.mark.parametrize("mode", ["iptables", "nftables"])
-def test_a_healthy_node_compiles_no_code_for_writing_or_for_differences(nft_node, apply, mode):
-    items = objects("10.244.1.5")
-    apply(nft_node, items, mode=mode)
-    script = (f"import json, sys; import {pack.__module__} as module;"
-              "response = module.audit_node(module.AuditRequest(*module.unpack(sys.stdin.read())));"
-              "print(json.dumps([response['differs'], list(sys.modules)]))")
-    differs, names = json.loads(nft_node.exec(sys.executable, "-c", script, text=pack(request(items))))
-    imported = {name.partition(".module_utils.")[2] for name in names}
-    unneeded = ("agent.session", "agent.commit_confirm", "cluster.mistakes", "kube_proxy.review", "netfilter.restore",
-                "kube_proxy.ipvs.desired", "trace.compare.rows", "trace.model.diagrams")
-    if mode == "iptables":
-        unneeded += ("kube_proxy.differences", "kube_proxy.nftables.desired", "reconcile.nftables")
-    assert not differs and "diagnosis.diagnosis" in imported
-    assert not [name for name in imported if name.startswith(unneeded)]

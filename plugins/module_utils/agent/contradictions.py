@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, ModuleDefinition
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import is_running
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import FOLLOW
+from ..netfilter.errors import NetfilterError
+from ..reconcile.context import RunContext
+from ..reconcile.definition import Detection, ModuleDefinition
+from ..reconcile.states import ModuleOptions
+from ..runtime_files import is_running
+from ..state_dir import FOLLOW
+from .last_applied import Configuration
 
 
 def contradictions(module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions], context: RunContext,

@@ -10,13 +10,13 @@ back the rules of any earlier run. The last-applied configuration has the same i
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, PENDING, StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
+from ..reconcile.definition import Detection, EarlierRuns
+from ..reconcile.states import ModuleOptions
+from ..runtime_files import read_runtime_file, write_runtime_file
+from ..state_dir import APPLIED, PENDING, StateDir
+from ..stored.format import NewerFormatError, StateError
+from . import last_applied
+from .last_applied import Configuration
 
 
 def last_configuration(state_dir: StateDir, module: str, guarded: bool = False) -> Configuration:

@@ -9,19 +9,15 @@ from collections.abc import Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.earlier_runs import last_configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import WAIT
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.session import run_session
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
-    Detection,
-    EarlierRuns,
-    ModuleDefinition,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import one_at_a_time
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ..reconcile.context import RunContext
+from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
+from ..reconcile.result import RunResult
+from ..reconcile.states import ModuleOptions
+from ..runtime_files import one_at_a_time
+from ..state_dir import StateDir
+from .earlier_runs import last_configuration
+from .lock import WAIT
+from .session import run_session
 
 
 def run_entry_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, context: RunContext) -> RunResult:

@@ -9,9 +9,9 @@ import json
 import os
 import zipfile
 
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import AGENT, StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AGENT_FORMATS, AGENT_MANIFEST
+from ..state_dir import AGENT, StateDir
+from ..stored.format import StateError
+from ..stored.formats import AGENT_FORMATS, AGENT_MANIFEST
 
 #: The key of a failed result that asks the action plugin to install its agent, and to run the module again.
 AGENT_OUTDATED = "agent_outdated"

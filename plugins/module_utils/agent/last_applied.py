@@ -11,17 +11,11 @@ import os
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import set_name
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
-    APPLIED,
-    CACHE,
-    CACHE_SUFFIX,
-    PENDING,
-    StateDir,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
+from ..felix.names import set_name
+from ..netfilter.nftables.model import NFT_FAMILIES
+from ..reconcile.states import ModuleOptions
+from ..state_dir import APPLIED, CACHE, CACHE_SUFFIX, PENDING, StateDir
+from ..stored.format import NewerFormatError, StateError
 
 #: The modules whose configuration can be stored, in the order in which the node agent runs them.
 MODULE_ORDER = ("kube_nat_chains", "calico_masq", "floating_ip", "service_loop_block", "calico_host_ips")

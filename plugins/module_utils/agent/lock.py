@@ -11,10 +11,10 @@ import time
 from collections.abc import Callable, Iterator
 from enum import IntEnum
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import process
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process_tree import open_files
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import LOCK, StateDir, try_to_lock
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ..netfilter.kernel import process
+from ..netfilter.kernel.process_tree import open_files
+from ..state_dir import LOCK, StateDir, try_to_lock
+from ..stored.format import StateError
 
 #: Seconds to wait for another program. The first run with a very large cluster takes long.
 WAIT = 60.0

@@ -5,13 +5,13 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.module import FLOATING_IP
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.module import CALICO_HOST_IPS
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.module import CALICO_MASQ
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.module import SERVICE_LOOP_BLOCK
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+from ..felix.floating_ips.module import FLOATING_IP
+from ..felix.host_ips.module import CALICO_HOST_IPS
+from ..felix.masquerade.module import CALICO_MASQ
+from ..felix.service_loops.module import SERVICE_LOOP_BLOCK
+from ..kube_proxy.module import KUBE_NAT_CHAINS
+from ..reconcile.definition import ModuleDefinition
+from ..reconcile.states import ModuleOptions
 
 #: In the order of ``last_applied.MODULE_ORDER``.
 MODULES: dict[str, ModuleDefinition[ModuleOptions]] = {module.name: module for module in (

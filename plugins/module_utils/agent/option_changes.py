@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
+from .last_applied import Configuration
 
 #: Objects of the cluster, and options that only say how a run works.
 _NOT_LISTED = frozenset((

@@ -20,18 +20,15 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration, cluster_copy
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, Message
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
-    current_generation,
-    nft_identity,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import rules_digests
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE, StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ..finding import Finding, Message
+from ..netfilter.kernel.fingerprint import current_generation, nft_identity
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import PlanSummary
+from ..reconcile.iptables.plan import rules_digests
+from ..reconcile.result import RunResult
+from ..state_dir import CACHE, StateDir
+from ..stored.format import StateError
+from .last_applied import Configuration, cluster_copy
 
 #: Parameters that do not influence the result.
 _IRRELEVANT = ("verify", "lock_timeout")

@@ -9,42 +9,30 @@ import contextlib
 from collections.abc import Callable
 from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import finish_confirmation
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.contradictions import contradictions
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.earlier_runs import (
-    last_configuration,
-    read_earlier_runs,
-    record_run,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import find_markers
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import (
-    check_agent,
-    formats_of,
-    reads_current_formats,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.option_changes import option_changes
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.result_cache import ResultCache, is_cacheable
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import TABLE as CALICO_TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
-    Detection,
-    EarlierRuns,
-    ModuleDefinition,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.detection import detect_options, result_of_run
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import is_interrupted
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions, RunOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_APPLIED
+from ..felix.names import TABLE as CALICO_TABLE
+from ..netfilter.errors import NetfilterError
+from ..reconcile.context import RunContext
+from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
+from ..reconcile.detection import detect_options, result_of_run
+from ..reconcile.failure import ReconcileError
+from ..reconcile.flow_cleanup import is_interrupted
+from ..reconcile.result import RunResult
+from ..reconcile.run import run
+from ..reconcile.states import ModuleOptions, RunOptions
+from ..state_dir import StateDir
+from ..stored.format import StateError
+from ..stored.formats import LAST_APPLIED
+from . import last_applied
+from .commit_confirm import guard
+from .commit_confirm.confirm import finish_confirmation
+from .contradictions import contradictions
+from .earlier_runs import last_configuration, read_earlier_runs, record_run
+from .healing.markers import find_markers
+from .installed_agent import check_agent, formats_of, reads_current_formats
+from .last_applied import Configuration
+from .lock import locked
+from .option_changes import option_changes
+from .result_cache import ResultCache, is_cacheable
 
 
 def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, context: RunContext) -> RunResult:

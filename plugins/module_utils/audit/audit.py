@@ -6,25 +6,24 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import Changes, services_in
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Compared, Comparison
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.window import Window
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import own_node_name
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import SUMMARY, Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, WARNING, Code, Finding, text_of
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import RULE_IN_FRONT
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-
-if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.audit.unmatched import Unmatched
+from ..cluster.own_node import own_node_name
+from ..diagnosis.cause import NOT_DIAGNOSED
+from ..diagnosis.summary import SUMMARY, Summary
+from ..finding import NOTE, WARNING, Code, Finding, text_of
+from ..kube_proxy.module import KUBE_NAT_CHAINS
+from ..netfilter.plan.tables import RULE_IN_FRONT
+from ..node_state.state import NodeState
+from ..reconcile.dataplane import PlanSummary
+from ..reconcile.differences import Differences
+from ..reconcile.result import RunResult
+from .changes import Changes, services_in
+from .comparison import Compared, Comparison
+from .drift import findings_of
+from .incomplete import audit_incomplete
+from .unmatched import Unmatched, find_unmatched
+from .window import Window
 
 CHANGES_UNKNOWN = Code("changes-unknown", WARNING,
                        "the API server failed during the audit, so differences may be changes of the cluster",
@@ -113,11 +112,8 @@ def _without_blame(result: RunResult) -> RunResult:
 def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Changes | None,
                   expects_changes: bool) -> ModuleAudit:
     name, snapshot, (node, start) = comparison.module.name, comparison.objects or (), reads[-1]
-    if comparison.params.saves:
-        # A node compiles each import in each run, and rarely needs this one and the next.
-        from ansible_collections.metal.nodenet.plugins.module_utils.audit.incomplete import audit_incomplete
-        if incomplete := audit_incomplete(comparison, node):
-            return ModuleAudit(name, *incomplete)
+    if comparison.params.saves and (incomplete := audit_incomplete(comparison, node)):
+        return ModuleAudit(name, *incomplete)
     window = None
     summary: Summary = {}
     if changes and changes.entries:
@@ -135,7 +131,6 @@ def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Change
         return ModuleAudit(name, _without_blame(result), diagnosis, summary=summary)
     if not (changes and expects_changes and services and result.changed):
         return ModuleAudit(name, result, diagnosis, summary=summary)
-    from ansible_collections.metal.nodenet.plugins.module_utils.audit.unmatched import find_unmatched
     return ModuleAudit(name, result, diagnosis, find_unmatched(services, window or Window(snapshot, (), start)),
                        summary)
 

@@ -13,12 +13,12 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import backends_in_use
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.backend import backends_in_use
+from ..netfilter.rules.save_format import Dump
+from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.states import RunOptions
 
 #: The beginnings of chain names that show where kube-proxy has written.
 PROXY_CHAINS = ("KUBE-SERVICES",)

@@ -10,23 +10,23 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import audit_context, shared_families
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import own_node_name
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.old_tables import OLD_BACKEND
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.backend import felix_backend
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import other_agents
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+from ..cluster.kinds import kinds_read
+from ..cluster.own_node import own_node_name
+from ..diagnosis.checks.old_tables import OLD_BACKEND
+from ..felix.detect.backend import felix_backend
+from ..felix.module import other_agents
+from ..felix.names import TABLE
+from ..felix.options import CalicoOptions
+from ..finding import Finding
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.programs import PROXY_PROGRAMS
+from ..netfilter.model import IPV4, IPV6
+from ..netfilter.nftables.model import NFT_FAMILIES
+from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.definition import Detection
+from ..reconcile.states import ModuleOptions
+from .backends import audit_context, shared_families
 
 _CHAINS = ("cali-",)
 

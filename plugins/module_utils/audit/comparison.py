@@ -10,52 +10,34 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.calico import (
-    calico_context,
-    expects_calico,
-    old_chains,
-    without_unused_ipv6,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.services import ServiceComparison
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.unread import with_checked_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.window import States
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import MissingKindError
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import OTHER_PROXY
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
-    INFO,
-    WARNING,
-    Code,
-    Finding,
-    Message,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
-    KUBE_NAT_CHAINS,
-    cluster_for,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS, describe
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
-    Detection,
-    EarlierRuns,
-    ModuleDefinition,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.detection import detect_options, result_of_run
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+from ..cluster.kinds import MissingKindError
+from ..diagnosis.cause import NOT_DIAGNOSED
+from ..diagnosis.diagnosis import diagnose
+from ..diagnosis.proxy_rules import OTHER_PROXY
+from ..diagnosis.summary import Summary
+from ..felix.options import CalicoOptions
+from ..finding import INFO, WARNING, Code, Finding, Message
+from ..kube_proxy.arguments import ProxyParams
+from ..kube_proxy.detect.ipvs import detect_ipvs
+from ..kube_proxy.ipvs.names import IPVS_SIGN
+from ..kube_proxy.module import KUBE_NAT_CHAINS, cluster_for
+from ..kube_proxy.nftables.names import TABLE
+from ..kube_proxy.other_proxies import other_proxies
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.programs import PROXY_PROGRAMS, describe
+from ..netfilter.model import IPV4
+from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
+from ..reconcile.detection import detect_options, result_of_run
+from ..reconcile.result import RunResult
+from ..reconcile.run import run
+from ..reconcile.states import ModuleOptions
+from .backends import PROXY_CHAINS, audit_context
+from .calico import calico_context, expects_calico, old_chains, without_unused_ipv6
+from .services import ServiceComparison
+from .unread import with_checked_kinds
+from .window import States
 
 CALICO_NOT_PLANNED = Code(
     "calico-not-planned", INFO,

@@ -8,31 +8,12 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DELIVERED, NOT_MASQUERADED
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
-    DRIFT,
-    ERROR,
-    INFO,
-    REWRITE,
-    UNKNOWN,
-    Code,
-    Finding,
-    as_finding,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import (
-    CHANGED,
-    LEFT_OVER,
-    MISSING,
-    STALE,
-    Differences,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import OTHER_PROGRAM
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import (
-    TrafficEffects,
-    subject_of,
-    unfinished_of,
-)
+from ..diagnosis.cause import NOT_DELIVERED, NOT_MASQUERADED
+from ..finding import DRIFT, ERROR, INFO, REWRITE, UNKNOWN, Code, Finding, as_finding
+from ..reconcile.differences import CHANGED, LEFT_OVER, MISSING, STALE, Differences
+from ..reconcile.reconcile import OTHER_PROGRAM
+from ..reconcile.result import RunResult
+from ..trace.compare.traffic import TrafficEffects, subject_of, unfinished_of
 
 RUN_FAILED = Code("error", ERROR, "an option or object is invalid, or the node cannot be read",
                   "Remove the cause that the message names, and run the audit again")

@@ -13,39 +13,36 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.calico import has_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_MISSING
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, missing_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import own_node_name
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import diagnose, node_findings
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.nftables_mode import configured_mode
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import configuration_of
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import mode_of_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, cluster_for
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, read_cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.programmed import (
-    ProgrammedPort,
-    programmed_ports,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import merge_backends
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.native_tables import undecoded_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.nft_tables import NFT_TABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+from ..cluster.kinds import describe_missing, missing_kinds
+from ..cluster.own_node import own_node_name
+from ..diagnosis.cause import NOT_DIAGNOSED
+from ..diagnosis.diagnosis import diagnose, node_findings
+from ..felix.detect.nftables_mode import configured_mode
+from ..felix.detect.sources import configuration_of
+from ..felix.names import TABLE
+from ..felix.options import CalicoOptions
+from ..finding import Finding
+from ..kube_proxy.arguments import ProxyParams
+from ..kube_proxy.iptables.ownership import TABLES
+from ..kube_proxy.modes import mode_of_rules
+from ..kube_proxy.module import KUBE_NAT_CHAINS, cluster_for
+from ..kube_proxy.objects.cluster import Cluster, read_cluster
+from ..kube_proxy.programmed import ProgrammedPort, programmed_ports
+from ..kube_proxy.versions import PROXY_VERSIONS
+from ..messages import one_line
+from ..netfilter.errors import BackendError, NetfilterError
+from ..netfilter.kernel.backend import merge_backends
+from ..netfilter.model import FAMILIES, IPV4
+from ..netfilter.rules.save_format import Dump
+from ..netfilter.saved.native_tables import undecoded_chains
+from ..node_state.parts.nft_tables import NFT_TABLES
+from ..node_state.state import NodeState
+from ..reconcile.definition import EarlierRuns
+from ..reconcile.result import RunResult
+from .backends import PROXY_CHAINS, audit_context
+from .calico import has_chains
+from .comparison import Comparison
+from .drift import RULES_MISSING
 
 _NOT_SHOWN = ("iptables-save cannot show {} because of native rules, and nft does not list all details. "
               "metal.nodenet.collect saves all that an audit needs")

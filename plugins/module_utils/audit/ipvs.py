@@ -17,51 +17,33 @@ from functools import partial
 from itertools import groupby
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import FLUSHED, explain_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.chains import ipvs_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.desired import ipvs_ports
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import (
-    IPVS_INTERFACE,
-    IPVS_SETS,
-    IPVS_SYSCTLS,
-    OUT_FILTER,
-    STRICT_ARP_SYSCTLS,
-    ipvs_set,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, read_cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry, Section
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import (
-    ACTIVE,
-    SERVER_OPTIONS,
-    Servers,
-    is_ipv6_server,
-    join_port,
-    server_lines,
-    split_key,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import base_name
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6, Table, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    parse_address,
-    parse_network,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.found import Additions
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.iptables import state_with_additions
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import summarize_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+from ..diagnosis.cause import NOT_DIAGNOSED
+from ..finding import Message
+from ..kube_proxy.arguments import ProxyParams
+from ..kube_proxy.differences import FLUSHED, explain_kinds
+from ..kube_proxy.ipvs.chains import ipvs_chains
+from ..kube_proxy.ipvs.desired import ipvs_ports
+from ..kube_proxy.ipvs.names import IPVS_INTERFACE, IPVS_SETS, IPVS_SYSCTLS, OUT_FILTER, STRICT_ARP_SYSCTLS, ipvs_set
+from ..kube_proxy.module import options_for
+from ..kube_proxy.objects.cluster import Cluster, read_cluster
+from ..kube_proxy.options import ProxyOptions
+from ..kube_proxy.service_ports import service_ports
+from ..netfilter.diff_entry import DiffEntry, Section
+from ..netfilter.errors import BackendError
+from ..netfilter.ipvs import ACTIVE, SERVER_OPTIONS, Servers, is_ipv6_server, join_port, server_lines, split_key
+from ..netfilter.kernel.iptables import base_name
+from ..netfilter.model import IPV4, IPV6, Table, Tables
+from ..netfilter.plan.tables import plan_family
+from ..netfilter.rules.addresses import parse_address, parse_network
+from ..netfilter.rules.compare import changed_rules
+from ..netfilter.rules.text import target_of
+from ..node_state.state import NodeState
+from ..reconcile.additions.found import Additions
+from ..reconcile.additions.iptables import state_with_additions
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import PlanSummary
+from ..reconcile.differences import summarize_kinds
+from ..reconcile.result import RunResult
 
 _ADDRESS = f"address of {IPVS_INTERFACE}:"
 _member = re.compile(r"([^,]+),(\w+):(\d+)").match

@@ -12,36 +12,25 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs import Difference, desired_lines
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.services import ServiceComparison
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import (
-    SERVICE_PREFIXES,
-    port_name_in,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import (
-    is_of_service,
-    service_in,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, NFTABLES, ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables import spelling
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan, essential
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import owned_changes
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import same_chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import (
-    possible_targets,
-    without_comment,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import (
-    changed_without_counters,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import IptablesPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.plan import NftablesPlan
+from ..kube_proxy.iptables.chain_names import SERVICE_PREFIXES, port_name_in
+from ..kube_proxy.iptables.desired import desired_state
+from ..kube_proxy.nftables.desired import desired_table
+from ..kube_proxy.nftables.names import is_of_service, service_in
+from ..kube_proxy.objects.cluster import Cluster
+from ..kube_proxy.options import IPVS, NFTABLES, ProxyOptions
+from ..netfilter.model import Chain
+from ..netfilter.nftables import spelling
+from ..netfilter.nftables.model import NftChain, NftSet
+from ..netfilter.nftables.plan import TablePlan, essential
+from ..netfilter.nftables.summary import owned_changes
+from ..netfilter.rules.compare import same_chain
+from ..netfilter.rules.text import possible_targets, without_comment
+from ..reconcile.iptables.change import PlannedChange
+from ..reconcile.iptables.differences import changed_without_counters
+from ..reconcile.iptables.plan import IptablesPlan
+from ..reconcile.nftables.plan import NftablesPlan
+from .ipvs import Difference, desired_lines
+from .services import ServiceComparison
 
 
 class Deviation(NamedTuple):

@@ -6,27 +6,21 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import key_of
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.window import States
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
-    KUBE_NAT_CHAINS,
-    cluster_for,
-    provider_for,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
-
-if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs import Difference
+from ..kube_proxy.arguments import ProxyParams
+from ..kube_proxy.module import KUBE_NAT_CHAINS, cluster_for, provider_for
+from ..kube_proxy.objects.cluster import Cluster
+from ..kube_proxy.options import IPVS
+from ..netfilter.model import FAMILIES
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import Dataplane, DataplanePlan
+from ..reconcile.definition import Detection
+from ..reconcile.result import RunResult
+from ..reconcile.run import run
+from .changes import key_of
+from .ipvs import Difference, compare_ipvs
+from .window import States
 
 
 class ServiceComparison:
@@ -46,8 +40,6 @@ class ServiceComparison:
             result = run(self.context, self._nearest_rules if self.changing else self._rules)
             self.plans = result.plans if result.changed else ()
             return result
-        # A node compiles each import in each run, and most do not need this one.
-        from ansible_collections.metal.nodenet.plugins.module_utils.audit.ipvs import compare_ipvs
         warnings: list[str] = []
         cluster = self._read(self.detection.objects, FAMILIES, warnings)
         self.context.warnings += warnings

@@ -15,14 +15,14 @@ from functools import partial
 from itertools import islice
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry, service_of, services_in
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.service_rules import desired_texts, deviations
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.services import ServiceComparison
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.window import States, Window
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import version_with_gates
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, read_cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, ProxyOptions
+from ..kube_proxy.gates import version_with_gates
+from ..kube_proxy.module import options_for
+from ..kube_proxy.objects.cluster import Cluster, read_cluster
+from ..kube_proxy.options import IPVS, ProxyOptions
+from .changes import LogEntry, service_of, services_in
+from .service_rules import desired_texts, deviations
+from .services import ServiceComparison
+from .window import States, Window
 
 #: With more services or extra texts, a node returns none. It is not just a few seconds ahead of the controller then.
 _MAX_SERVICES, _MAX_TEXTS = 500, 10000

@@ -11,10 +11,10 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, kinds_read
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, ModuleDefinition
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+from ..cluster.kinds import describe_missing, kinds_read
+from ..reconcile.context import RunContext
+from ..reconcile.definition import Detection, ModuleDefinition
+from ..reconcile.states import ModuleOptions
 
 _Params = TypeVar("_Params", bound=ModuleOptions)
 

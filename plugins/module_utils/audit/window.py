@@ -10,15 +10,8 @@ from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import (
-    LIST,
-    SERVICE_KINDS,
-    Key,
-    LogEntry,
-    key_of,
-    service_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, markers
+from ..cluster.kinds import kinds_read, markers
+from .changes import LIST, SERVICE_KINDS, Key, LogEntry, key_of, service_of
 
 #: The states of one service, the newest first. Each is a list of its Service and its EndpointSlices.
 States = Sequence[Sequence[Any]]

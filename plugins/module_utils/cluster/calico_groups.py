@@ -7,22 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import (
-    CALICO_V1,
-    CALICO_V3,
-    LOCKED,
-    TWO_STORES,
-    Sample,
-    locks_choose,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import (
-    RESOURCES,
-    Listing,
-    Pager,
-    Resource,
-    from_first_path,
-)
+from .api_client import ApiError
+from .calico_locks import CALICO_V1, CALICO_V3, LOCKED, TWO_STORES, Sample, locks_choose
+from .listing import RESOURCES, Listing, Pager, Resource, from_first_path
 
 _INFORMATION, _POOLS = RESOURCES["ClusterInformation"], RESOURCES["IPPool"]
 #: Calico's API server can hang while the cluster's network is broken, so wait only so many seconds for it, and less

@@ -17,10 +17,10 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import object_identity
+from .file import object_identity
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
+    from .api_client import ApiError
 
 #: The API groups of Calico, with their versions.
 CALICO_V1, CALICO_V3 = "crd.projectcalico.org/v1", "projectcalico.org/v3"

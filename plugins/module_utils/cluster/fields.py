@@ -12,7 +12,8 @@ import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ..messages import short_repr
+from .misspellings import meant_key
 
 #: How deep Lists can be nested in Lists.
 _MAX_DEPTH = 8
@@ -77,8 +78,6 @@ class FieldReader:
         """Raise an error for keys that are not in ``known``."""
         for key in self.raw:
             if key not in known:
-                # Only invalid input needs this.
-                from ansible_collections.metal.nodenet.plugins.module_utils.cluster.misspellings import meant_key
                 meant = meant_key(key, tuple(known)) if isinstance(key, str) else ""
                 raise self.error(format_name(key), self.raw[key], f"is not allowed. Allowed keys: {', '.join(known)}"
                                  + (f". Did you mean {meant}?" if meant else ""))

@@ -13,18 +13,14 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import typed_items
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import (
-    NO_MEMORY,
-    InputError,
-    read_bytes,
-    to_utf8,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import skipped_note
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT
+from ..files.content import NO_MEMORY, InputError, read_bytes, to_utf8
+from ..files.terminal import skipped_note
+from ..messages import one_line, short_repr
+from ..stored.format import StateError
+from ..stored.formats import CLUSTER_SNAPSHOT
+from .fields import typed_items
+from .kinds import markers
+from .transcript import only_documents
 
 EXPORT_ADVICE = "Export it again: kubectl get nodes,services,endpointslices -A -o json > cluster.json"
 #: The table that ``kubectl get`` prints by default.
@@ -62,8 +58,6 @@ def decompress(path: str, data: bytes, warnings: list[str] | None = None) -> byt
         data = to_utf8(data)
         if warnings is not None:
             skipped: list[int] = []
-            # A file that the controller has sent does not need this.
-            from ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript import only_documents
             data = only_documents(data, skipped)
             warnings += skipped_note(f"cluster: {path}", skipped)
     except InputError as error:

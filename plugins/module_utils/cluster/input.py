@@ -18,20 +18,14 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import flatten_lists
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError, parse_items, read_file
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
-    APPLIED,
-    CACHE,
-    CACHE_SUFFIX,
-    GUARD,
-    PENDING,
-    PREVIOUS,
-    StateDir,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ..messages import short_repr
+from ..reconcile.states import ModuleOptions
+from ..state_dir import APPLIED, CACHE, CACHE_SUFFIX, GUARD, PENDING, PREVIOUS, StateDir
+from ..stored.format import StateError
+from .calico_locks import in_one_group
+from .fields import flatten_lists
+from .file import ClusterFileError, parse_items, read_file
+from .mistakes import find_mistakes, mistyped_kinds
 
 #: The number of copies to keep besides those that are in use.
 _KEPT_COPIES = 2
@@ -102,8 +96,6 @@ def read_input(source: ClusterFile, warnings: list[str]) -> list[Any]:
     # The controller has checked a file that it has sent, and an earlier run has checked a copy in the cache.
     if source.sha256 is None and not _sha256(os.path.basename(source.path).removesuffix(CACHE_SUFFIX)):
         warnings += _mistakes_in("cluster", items)
-    # An audit gets its objects in its request, and does not need this.
-    from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import in_one_group
     return in_one_group(items, warnings) if source.sha256 is None else items
 
 
@@ -199,6 +191,4 @@ def inline_mistakes(option: str, values: Iterable[object]) -> list[str]:
 
 
 def _mistakes_in(option: str, items: Sequence[Any]) -> list[str]:
-    # Usually, the controller has looked for mistakes, and a node does not need this.
-    from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes, mistyped_kinds
     return [*mistyped_kinds(option, items), *find_mistakes(items)]

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import PARAMETERS
+from ..felix.options import PARAMETERS
 
 #: The annotation for floating IPs of a Pod. Modules ignore Pods without it.
 FLOATING_IPS_ANNOTATION = "cni.projectcalico.org/floatingIPs"

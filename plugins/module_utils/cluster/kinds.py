@@ -12,9 +12,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import MARKER_KIND
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
+from ..netfilter.errors import NetfilterError
+from .kept_fields import MARKER_KIND
+from .reduce import has_calico
 
 #: The kinds that kube-proxy reads. Every cluster has objects of all of them.
 PROXY_KINDS = ("Node", "Service", "EndpointSlice")

@@ -9,9 +9,9 @@ import json
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple, Protocol
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import CALICO_V1, CALICO_V3
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ..messages import short_repr
+from .api_client import ApiError
+from .calico_locks import CALICO_V1, CALICO_V3
 
 #: A list with more objects, or a page with more bytes, comes from a server that never stops. Kubernetes supports
 #: 150,000 pods. An empty page counts as an object.

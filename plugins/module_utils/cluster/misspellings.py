@@ -15,7 +15,7 @@ from itertools import chain
 from os.path import commonprefix
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, SERVICE_LABEL
+from .kept_fields import KEPT_FIELDS, SERVICE_LABEL
 
 _CIDRS = [{"cidr": True}]
 #: The keys inside of fields that are kept as a whole.

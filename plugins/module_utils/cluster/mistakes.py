@@ -17,14 +17,10 @@ from functools import lru_cache
 from itertools import chain, islice
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import format_name
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import (
-    FLOATING_IPS_ANNOTATION,
-    KEPT_FIELDS,
-    SERVICE_LABEL,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.misspellings import misspelled_keys
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
+from ..messages import one_line, short_repr
+from .fields import format_name
+from .kept_fields import FLOATING_IPS_ANNOTATION, KEPT_FIELDS, SERVICE_LABEL
+from .misspellings import misspelled_keys
 
 _MAX_WARNINGS = 20
 _KINDS_BY_LOWER = {kind.lower(): kind for kind in KEPT_FIELDS}

@@ -10,12 +10,9 @@ import json
 from collections.abc import Iterable
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import (
-    FLOATING_IPS_ANNOTATION,
-    KEPT_FIELDS,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT
+from ..messages import short_repr
+from ..stored.formats import CLUSTER_SNAPSHOT
+from .kept_fields import FLOATING_IPS_ANNOTATION, KEPT_FIELDS
 
 #: Higher levels take several times as long and save a few percent.
 _GZIP_LEVEL = 6

@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
-from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import MESSAGE, PROMPT
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
+from ..files.content import InputError
+from ..files.terminal import MESSAGE, PROMPT
+from ..messages import one_line
 
 #: Inside JSON and kubectl's YAML, no line begins like one of these.
 _OTHER_LINE = re.compile((rf'\n(?![ "{{}}-])(?:(?P<prompt>{PROMPT})|{MESSAGE}|(?P<log>==== START logs for [^\n]*)'

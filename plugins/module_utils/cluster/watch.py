@@ -11,16 +11,10 @@ import time
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, Protocol
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_groups import CalicoGroups
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import (
-    Listing,
-    Pager,
-    Resource,
-    Transport,
-    metadata_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ..messages import short_repr
+from .api_client import ApiError
+from .calico_groups import CalicoGroups
+from .listing import Listing, Pager, Resource, Transport, metadata_of
 
 #: Seconds until the server ends a watch. Behind a TCP balancer, only this end tells a quiet cluster from a server that
 #: hangs. The next watch uses the same connection. A random number spreads the requests of many nodes.

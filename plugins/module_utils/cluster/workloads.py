@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
+from ..node_state.part import Part
 
 #: Kinds. The name of Calico's kind is also NetworkPolicy, but in another API.
 POD, NAMESPACE, NETWORK_POLICY, HOST_ENDPOINT = "Pod", "Namespace", "NetworkPolicy", "HostEndpoint"

@@ -7,13 +7,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
-    FloatingIPOptions,
-    HostIPOptions,
-    MasqueradeOptions,
-    ServiceLoopOptions,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
+from ..felix.options import FloatingIPOptions, HostIPOptions, MasqueradeOptions, ServiceLoopOptions
+from ..kube_proxy.arguments import ProxyParams
 
 #: The keyword arguments of ``AnsibleModule`` by module.
 ARGUMENTS: dict[str, dict[str, Any]] = {

@@ -21,9 +21,9 @@ import sys
 import time
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH, StateDir
+from ..messages import printable
+from ..netfilter.errors import NetfilterError
+from ..state_dir import DEFAULT_PATH, StateDir
 
 
 def main(argv: Sequence[str] | None = None) -> int:
@@ -82,20 +82,20 @@ def _run(options: argparse.Namespace) -> bool:
     # The healer runs often, so each command imports only what it needs.
     state_dir = StateDir(options.state_dir)
     if options.command == "status":
-        from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import status
+        from ..agent.commit_confirm.guard import status
 
         sys.stdout.write(json.dumps(status(state_dir), indent=2, sort_keys=True) + "\n")
         return True
     if options.command == "trace":
-        from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_packet
+        from .packet_trace import trace_packet
         result = trace_packet(vars(options))
         causes = dict.fromkeys(line for end in result["ends"] if end["cause"]
                                for line in (f"Cause: {end['cause']['text']}", f"Fix: {end['cause']['fix']}"))
         _print([*result["summary"], *causes, *result["notes"], "", *result["tree"]])
         return True
     if options.command == "compare":
-        from ansible_collections.metal.nodenet.plugins.module_utils.commands.compare_saves import compare_saves
-        from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
+        from ..trace.compare.traffic import unfinished_of
+        from .compare_saves import compare_saves
 
         traffic = compare_saves(options.before, options.after, options.address)
         lines = [change["text"] for change in traffic["changes"]]
@@ -108,23 +108,21 @@ def _run(options: argparse.Namespace) -> bool:
             log("there are more differences")
         return True
     if options.command == "roll-back":
-        from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.rollback import (
-            roll_back_unattended,
-        )
+        from ..agent.commit_confirm.rollback import roll_back_unattended
 
         if options.wait and options.deadline is None:
-            from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import read_armed
+            from ..agent.commit_confirm.guard import read_armed
 
             armed = read_armed(state_dir)
             options.deadline = armed.deadline if armed else time.time()
         return roll_back_unattended(state_dir, options.run, log, options.deadline)
     if options.command == "follow":
-        from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.follow import follow
+        from ..agent.follow.follow import follow
 
         follow(state_dir, log)
         # The threads that watch the cluster may be inside OpenSSL, and crash if it is cleaned up at the exit.
         atexit.register(os._exit, 0)
         return True
-    from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.heal import heal, restore
+    from ..agent.healing.heal import heal, restore
 
     return restore(state_dir, log) if options.command == "restore" else heal(state_dir, log)

@@ -12,32 +12,23 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, history, rollback
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.blockers import Blockers
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import (
-    confirm,
-    finish_confirmation,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import ArmedGuard
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.steps import describe_steps, diff_steps
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import check_agent
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_agent import AgentOptions, install
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_to_completion
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    EMBEDDING_PROGRAMS,
-    FELIX_PROGRAMS,
-    PROXY_PROGRAMS,
-    describe,
-    running_programs,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import option
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import check_numbers
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, PENDING
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ..agent import last_applied
+from ..agent.commit_confirm import guard, history, rollback
+from ..agent.commit_confirm.blockers import Blockers
+from ..agent.commit_confirm.confirm import confirm, finish_confirmation
+from ..agent.commit_confirm.guard import ArmedGuard
+from ..agent.commit_confirm.steps import describe_steps, diff_steps
+from ..agent.installed_agent import check_agent
+from ..agent.lock import locked
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.process import run_to_completion
+from ..netfilter.kernel.programs import EMBEDDING_PROGRAMS, FELIX_PROGRAMS, PROXY_PROGRAMS, describe, running_programs
+from ..option_table import option
+from ..reconcile.failure import ReconcileError
+from ..reconcile.states import check_numbers
+from ..state_dir import APPLIED, PENDING
+from ..stored.format import StateError
+from .node_agent import AgentOptions, install
 
 Result = dict[str, Any]
 Warn = Callable[[str], None]

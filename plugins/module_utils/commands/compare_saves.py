@@ -9,17 +9,18 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import read_all_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names import address_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import port_name_in
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import known_addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE, service_in
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange, traffic_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ..diagnosis.all_rules import read_all_rules
+from ..felix.address_names import address_names
+from ..kube_proxy.iptables.chain_names import port_name_in
+from ..kube_proxy.nftables.current import known_addresses
+from ..kube_proxy.nftables.names import TABLE, service_in
+from ..netfilter.errors import BackendError
+from ..netfilter.model import FAMILIES, IPV4
+from ..netfilter.nftables.model import NftTable
+from ..node_state.from_files import SavedState
+from ..trace.compare.rows import traffic_of
+from ..trace.compare.traffic import RulesChange
+from ..trace.evaluate.rule_set import RuleSet
 
 _set_names = re.compile(r"--match-set (\S+)").findall
 

@@ -11,14 +11,14 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Address, parse_address
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
-from ansible_collections.metal.nodenet.plugins.module_utils.probes import model
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.packets import attempt
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.pods import find_sources
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.trials import run_request
+from ..messages import short_repr
+from ..netfilter.errors import NetfilterError
+from ..netfilter.rules.addresses import Address, parse_address
+from ..option_table import OptionTable, option
+from ..probes import model
+from ..probes.packets import attempt
+from ..probes.pods import find_sources
+from ..probes.trials import run_request
 
 CONNECTED, FAILED, SILENT = "connected", "failed", "silent"
 _OUTCOMES = {model.ANSWERED: CONNECTED, model.SERVER_FAILURE: CONNECTED, model.INTERCEPTED: CONNECTED,

@@ -8,23 +8,22 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import imports  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE, IPVS_SIGN
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.old_state import OldIpvs, find_old_ipvs
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, IPVS, NFTABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import server_lines
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import delete_interface
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import base_name
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipvs import delete_virtual_servers
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
+from ..kube_proxy.detect.running import ask_proxy
+from ..kube_proxy.ipvs.names import IPVS_INTERFACE, IPVS_SIGN
+from ..kube_proxy.ipvs.old_state import OldIpvs, find_old_ipvs
+from ..kube_proxy.nftables.names import TABLE
+from ..kube_proxy.options import IPTABLES, IPVS, NFTABLES
+from ..messages import printable
+from ..netfilter.errors import NetfilterError
+from ..netfilter.ipvs import server_lines
+from ..netfilter.kernel.interfaces import delete_interface
+from ..netfilter.kernel.ipset import Ipset
+from ..netfilter.kernel.iptables import base_name
+from ..netfilter.kernel.ipvs import delete_virtual_servers
+from ..netfilter.kernel.process import find_tool
+from ..reconcile.context import RunContext
+from ..reconcile.failure import ReconcileError
+from ..reconcile.states import RunOptions
 
 
 def clean_up_ipvs(check_mode: bool, warn: Callable[[str], None]) -> dict[str, Any]:

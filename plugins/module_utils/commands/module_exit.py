@@ -9,14 +9,12 @@ from collections.abc import Callable
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import (
-    AGENT_OUTDATED,
-    OutdatedAgentError,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.privileges import missing_privileges
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
+
+from ..agent.installed_agent import AGENT_OUTDATED, OutdatedAgentError
+from ..messages import printable
+from ..netfilter.errors import NetfilterError
+from ..reconcile.failure import ReconcileError
+from .privileges import missing_privileges
 
 #: The key under which a result has the module's warnings. The action plugin, which displays and records them, does not
 #: get those of ``AnsibleModule.warn`` since ansible-core 2.22.

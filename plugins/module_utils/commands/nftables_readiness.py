@@ -8,27 +8,19 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.earlier_runs import (
-    last_configuration,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
-    cluster_objects,
-    with_one_file,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.all_checks import (
-    UNKNOWN_MODE,
-    check_switch,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import Switch
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Finding, text_of
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.ipvs import detect_ipvs
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ..agent.earlier_runs import last_configuration
+from ..cluster.input import cluster_objects, with_one_file
+from ..diagnosis.readiness.all_checks import UNKNOWN_MODE, check_switch
+from ..diagnosis.readiness.switch import Switch
+from ..finding import UNKNOWN, Finding, text_of
+from ..kube_proxy.arguments import ProxyParams
+from ..kube_proxy.detect.ipvs import detect_ipvs
+from ..kube_proxy.module import KUBE_NAT_CHAINS
+from ..kube_proxy.options import NFTABLES
+from ..netfilter.kernel.programs import node_path
+from ..reconcile.context import RunContext
+from ..reconcile.definition import EarlierRuns
+from ..state_dir import StateDir
 
 
 def readiness_arguments() -> dict[str, dict[str, Any]]:

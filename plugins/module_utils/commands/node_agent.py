@@ -15,17 +15,14 @@ from dataclasses import dataclass
 from functools import cached_property
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import finish_confirmation
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.timer import (
-    reload_systemd,
-    remove_boot_unit,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import agent_path
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import locked
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
+from ..agent.commit_confirm import guard
+from ..agent.commit_confirm.confirm import finish_confirmation
+from ..agent.commit_confirm.timer import reload_systemd, remove_boot_unit
+from ..agent.installed_agent import agent_path
+from ..agent.last_applied import MODULE_ORDER
+from ..agent.lock import locked
+from ..option_table import OptionTable, option
+from ..state_dir import (
     AGENT,
     APPLIED,
     CACHE,
@@ -39,7 +36,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import (
     StateDir,
     write_atomically,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ..stored.format import StateError
 
 #: Number of agents that are kept. A running agent may still load parts of itself from an older file.
 _KEPT_AGENTS = 2

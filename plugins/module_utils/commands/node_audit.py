@@ -11,24 +11,25 @@ import zlib
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple, TypedDict
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.earlier_runs import read_earlier_runs
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.audit import ModuleAudit, Read, audit
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import Changes, LogEntry, entries_from_json
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison, earlier_runs_fact
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import WORKLOADS
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.privileges import lacks_net_admin
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.health import FELIX_HEALTH
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import LOCAL_SOURCES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import PROXY_ANSWERS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.health_checks import ask_health_checks
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ..agent.earlier_runs import read_earlier_runs
+from ..agent.modules import MODULES
+from ..audit.audit import ModuleAudit, Read, audit
+from ..audit.changes import Changes, LogEntry, entries_from_json
+from ..audit.comparison import Comparison, earlier_runs_fact
+from ..cluster.file import parse_items
+from ..cluster.workloads import WORKLOADS
+from ..felix.detect.health import FELIX_HEALTH
+from ..felix.detect.sources import LOCAL_SOURCES
+from ..kube_proxy.detect.running import PROXY_ANSWERS
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.programs import node_path
+from ..node_state.from_capture import CapturedState, capture
+from ..node_state.from_files import SavedState
+from ..node_state.from_kernel import KernelState
+from ..node_state.parts.health_checks import ask_health_checks
+from ..node_state.state import NodeState
+from ..state_dir import StateDir
+from .privileges import lacks_net_admin
 
 _MAX_BYTES = 1 << 30
 #: In packed JSON, an object with only this key stands for the bytes with that number.
@@ -108,8 +109,6 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
     for path, comparisons in by_source.items():
         nodes: list[NodeState] = [CapturedState(decompress(state)) for state in request.states] or [kernel]
         if path:
-            # A node compiles each import in each run, and does not need this one.
-            from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
             nodes = [(open_saved or SavedState)(path)]
         for node in nodes if request.workloads else ():
             node.facts.setdefault(WORKLOADS.key, request.workloads)

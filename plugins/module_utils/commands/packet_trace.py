@@ -9,51 +9,32 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import missing_parts, read_all_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNCERTAIN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import drop_of
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable, short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import list_flows
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS, family_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
-    connect,
-    sender,
-    with_interfaces,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import TCP
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.actions import (
-    translate_destination,
-    translate_source,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import TraceLimitError
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    ESTABLISHED,
-    NEW,
-    STATES,
-    Branch,
-    Packets,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-    interface_names,
-    only,
-    single,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import UNKNOWN
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, protocol_number
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.ends import Ending, end_data, trace_summary
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.tree import trace_tree
+from ..diagnosis.all_rules import missing_parts, read_all_rules
+from ..diagnosis.cause import UNCERTAIN, Cause
+from ..diagnosis.drops import drop_of
+from ..kube_proxy.nftables.names import TABLE
+from ..messages import printable, short_repr
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.conntrack import list_flows
+from ..netfilter.model import Table
+from ..netfilter.nftables.listing import parse_table
+from ..netfilter.rules.addresses import BITS, family_of
+from ..netfilter.rules.save_format import parse
+from ..node_state.from_files import SavedState
+from ..node_state.from_kernel import KernelState
+from ..node_state.state import NodeState
+from ..option_table import OptionTable, option
+from ..trace.evaluate.connection import connect, sender, with_interfaces
+from ..trace.evaluate.rule_set import RuleSet
+from ..trace.evaluate.tracking import TCP
+from ..trace.model.actions import translate_destination, translate_source
+from ..trace.model.limits import TraceLimitError
+from ..trace.model.packets import ESTABLISHED, NEW, STATES, Branch, Packets
+from ..trace.model.ranges import ANY, Ranges, interface_names, only, single
+from ..trace.model.rules import UNKNOWN
+from ..trace.model.values import network_ranges, protocol_number
+from ..trace.show.ends import Ending, end_data, trace_summary
+from ..trace.show.tree import trace_tree
 
 #: The value of ``source`` for a process on the node.
 _THIS_NODE = "node"

@@ -12,20 +12,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import node_agent
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import option
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import FOLLOW
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.system.changes import SystemChanges
-from ansible_collections.metal.nodenet.plugins.module_utils.system.unit_texts import (
-    FOLLOW_SERVICE,
-    HEAL_SERVICE,
-    HEAL_TIMER,
-    RESTORE,
-    UNIT_TEXTS,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.system.units import SystemdUnits, service_manager
+from ..agent.last_applied import MODULE_ORDER
+from ..option_table import option
+from ..state_dir import FOLLOW
+from ..stored.format import StateError
+from ..system.changes import SystemChanges
+from ..system.unit_texts import FOLLOW_SERVICE, HEAL_SERVICE, HEAL_TIMER, RESTORE, UNIT_TEXTS
+from ..system.units import SystemdUnits, service_manager
+from . import node_agent
 
 #: The key of a result that asks the action plugin to send the agent. The module has then changed nothing.
 NEEDS_AGENT = "needs_agent"

@@ -10,25 +10,14 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool, run_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.system.advertisements import advertised_links
-from ansible_collections.metal.nodenet.plugins.module_utils.system.changes import SystemChanges, read_text
-from ansible_collections.metal.nodenet.plugins.module_utils.system.localnet import (
-    AFTER_RULES,
-    ALONE,
-    BEFORE_RULES,
-    needs_route_localnet,
-    read_service_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.system.sysctl_files import (
-    override_warnings,
-    path_of,
-    saved_value,
-    with_value,
-)
+from ..netfilter.errors import NetfilterError, ToolError
+from ..netfilter.kernel.process import find_tool, run_tool
+from ..option_table import OptionTable, option
+from ..stored.format import StateError
+from ..system.advertisements import advertised_links
+from ..system.changes import SystemChanges, read_text
+from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, needs_route_localnet, read_service_rules
+from ..system.sysctl_files import override_warnings, path_of, saved_value, with_value
 
 #: The key of a result that asks the action plugin for packages. The module has then changed nothing.
 MISSING = "missing"

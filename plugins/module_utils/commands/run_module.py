@@ -9,18 +9,18 @@ import gc
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import imports  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.entry_session import run_entry_session
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.session import run_session
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import with_one_file
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS, exit_with
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.unnamed_services import unnamed_removals
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+
+from ..agent.entry_session import run_entry_session
+from ..agent.session import run_session
+from ..audit.drift import findings_of
+from ..cluster.input import with_one_file
+from ..finding import text_of
+from ..kube_proxy.unnamed_services import unnamed_removals
+from ..messages import printable
+from ..reconcile.context import RunContext
+from ..reconcile.definition import ModuleDefinition
+from ..reconcile.states import ModuleOptions
+from .module_exit import WARNINGS, exit_with
 
 
 def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions]) -> None:

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks import (
+from .checks import (
     address_conflicts,
     bound_addresses,
     cluster_dns,

@@ -10,23 +10,24 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import split_key
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import base_name
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import MOST_ROUTES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.addresses import INTERFACES
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import interface_names, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK
+from ..kube_proxy.nftables.names import TABLE
+from ..messages import one_line
+from ..netfilter.errors import BackendError, NetfilterError
+from ..netfilter.ipvs import split_key
+from ..netfilter.kernel.iptables import base_name
+from ..netfilter.kernel.routes import MOST_ROUTES
+from ..netfilter.model import CurrentSet, Table
+from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ..netfilter.saved.tools import legacy_advice
+from ..node_state.parts.addresses import INTERFACES
+from ..node_state.parts.network import NETWORK
+from ..node_state.state import NodeState
+from ..reconcile.node_rules import read_node_rules
+from ..trace.evaluate.rule_set import RuleSet
+from ..trace.model.host import Addresses
+from ..trace.model.ranges import interface_names, union
+from ..trace.model.routing import Routing
+from ..trace.model.values import LOOPBACK
 
 _IPTABLES_TABLES = ("raw", "mangle", "nat", "filter")
 
@@ -88,8 +89,6 @@ def missing_parts(node: NodeState, rules: RuleSet) -> Iterator[str]:
         yield from (f"The table {name} is read from the listing of nft, which shows some matches of iptables only "
                     "approximately" for dump in dumps for name in sorted(dump.converted_tables))
         if len(dumps) == 1 and not node.has(NETWORK):
-            # Only saved files need this.
-            from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import legacy_advice
             yield from filter(None, [legacy_advice(dumps[0], rules.family)])
     if node.virtual_servers() is None and any(re.search(r"--match-set KUBE-(?:6-)?CLUSTER-IP ", one) for one in texts):
         yield ("kube-proxy is in IPVS mode. IPVS picks the endpoint after these rules, and is not evaluated without "

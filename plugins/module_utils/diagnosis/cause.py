@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, NOTE, REWRITE, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import place_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Step
+from ..finding import DRIFT, NOTE, REWRITE, Code, Finding
+from ..trace.evaluate.connection import place_of
+from ..trace.model.packets import Step
 
 #: What a cause means for the connection. With ``WORKS``, the connection passes, and the cause is only worth knowing.
 FAILS, UNKNOWN, WORKS = "fails", "unknown", "works"

@@ -8,18 +8,18 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, Union
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Fact
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import only_interface
+from ..cluster.workloads import Pod
+from ..finding import Code, Finding
+from ..netfilter.kernel.routes import Link
+from ..node_state.part import Part
+from ..reconcile.context import RunContext
+from ..trace.evaluate.connection import Exchange
+from ..trace.model.packets import Packets
+from ..trace.model.ranges import only_interface
+from .cause import Cause
+from .intent import Intent
+from .summary import Fact
+from .view import NodeView
 
 #: A part of the node state, or one for each address family.
 Need = Union[Part[Any], Mapping[str, Part[Any]]]

@@ -9,26 +9,13 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import REMOTE_POD, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import arrival_interface
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-    interface_names,
-    intersect,
-    single,
-    subtract,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
-    CLIENT_PORTS,
-    address_number,
-    network_ranges,
-    protocol_number,
-)
+from ..netfilter.model import IPV4, IPV6
+from ..trace.evaluate.connection import arrival_interface
+from ..trace.model.packets import NEW, Packets
+from ..trace.model.ranges import ANY, Ranges, interface_names, intersect, single, subtract, union
+from ..trace.model.routing import UNICAST
+from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
+from .view import REMOTE_POD, NodeView
 
 PODS, NODE_ITSELF, OUTSIDE, OTHER_NODES = "local pods", "the node", "outside", "other nodes"
 _POD_LINKS = ("veth", "bridge", "netkit")

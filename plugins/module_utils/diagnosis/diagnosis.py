@@ -8,28 +8,28 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import Any, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_checks import CHECKS
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import read_all_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, UNKNOWN, WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import local_pods
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.iptables_view import IptablesView
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE, Fact, Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView, pool_networks
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, merge_subjects
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import options_for
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, reason_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ..finding import Finding, merge_subjects
+from ..kube_proxy.arguments import ProxyParams
+from ..kube_proxy.module import options_for
+from ..kube_proxy.objects.cluster import Cluster
+from ..kube_proxy.options import ProxyOptions
+from ..netfilter.errors import NetfilterError, reason_of
+from ..netfilter.model import IPV6
+from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.definition import Detection
+from ..trace.evaluate.rule_set import RuleSet
+from .all_checks import CHECKS
+from .all_rules import read_all_rules
+from .cause import NOT_DIAGNOSED, UNKNOWN, WORKS, Cause
+from .check import Check, Hop
+from .clients import local_pods
+from .drops import BLOCKED
+from .iptables_view import IptablesView
+from .ipvs_view import IpvsView
+from .nftables_view import NftablesView
+from .summary import NODE, Fact, Summary
+from .view import NodeView, pool_networks
 
 _VIEWS: dict[str, type[NodeView]] = {view.mode.name: view for view in (IptablesView, NftablesView, IpvsView)}
 _Result = TypeVar("_Result")

@@ -5,12 +5,12 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNCERTAIN, UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate import forwarding
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import rules
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import NOTRACK, REJECT
+from ..finding import BROKEN, Code
+from ..trace.evaluate import forwarding
+from ..trace.evaluate.connection import Exchange
+from ..trace.model import rules
+from ..trace.model.rules import NOTRACK, REJECT
+from .cause import UNCERTAIN, UNKNOWN, Cause
 
 BLOCKED = Code(
     "blocked", BROKEN,

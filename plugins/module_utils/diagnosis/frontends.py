@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
+from ..kube_proxy.objects.services import ServicePort
 
 #: Kinds of frontends, as messages call them.
 CLUSTER_IP, LOAD_BALANCER_IP, EXTERNAL_IP, NODE_PORT = "cluster IP", "load balancer IP", "external IP", "node port"

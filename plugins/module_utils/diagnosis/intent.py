@@ -8,15 +8,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, LOAD_BALANCER_IP
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, intersect, only
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import number_range
+from ..finding import NOTE, Code
+from ..kube_proxy.objects.endpoint_slices import Endpoint
+from ..kube_proxy.objects.services import ServicePort
+from ..trace.model.packets import Packets
+from ..trace.model.ranges import Ranges, intersect, only
+from ..trace.model.values import number_range
+from .cause import Cause
+from .frontends import CLUSTER_IP, LOAD_BALANCER_IP
+from .view import NodeView
 
 NO_ENDPOINTS = Code("no-endpoints", NOTE, "no pod serves these services",
                     "Check the selector of the Service, and whether its pods are ready")

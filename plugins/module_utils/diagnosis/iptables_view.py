@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import cached_property
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import Delivery, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.mode import IPTABLES_MODE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES, owns
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import ProxyMode
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ..kube_proxy.iptables.desired import desired_state
+from ..kube_proxy.iptables.mode import IPTABLES_MODE
+from ..kube_proxy.iptables.ownership import TABLES, owns
+from ..kube_proxy.mode import ProxyMode
+from ..netfilter.model import Table
+from ..trace.evaluate.rule_set import RuleSet
+from .view import Delivery, NodeView
 
 
 class IptablesView(NodeView):

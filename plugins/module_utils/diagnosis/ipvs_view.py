@@ -8,21 +8,18 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cached_property
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.iptables_view import IptablesView
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import Delivery, plain_port
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.mode import IPVS_MODE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import (
-    COMMON_CHAINS,
-    IPVS_CHAINS,
-    IPVS_SETS,
-    ipvs_set,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import ServicePorts
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.balancer import IPVS_TABLE, Balancer
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains
+from ..kube_proxy.ipvs.chains import ipvs_chains
+from ..kube_proxy.ipvs.desired import ipvs_ports
+from ..kube_proxy.ipvs.mode import IPVS_MODE
+from ..kube_proxy.ipvs.names import COMMON_CHAINS, IPVS_CHAINS, IPVS_SETS, ipvs_set
+from ..kube_proxy.objects.services import ServicePort
+from ..kube_proxy.service_ports import ServicePorts
+from ..netfilter.model import CurrentSet
+from ..trace.evaluate.balancer import IPVS_TABLE, Balancer
+from ..trace.evaluate.rule_set import RuleSet
+from ..trace.model.ranges import contains
+from .iptables_view import IptablesView
+from .view import Delivery, plain_port
 
 
 class IpvsView(IptablesView):
@@ -51,10 +48,7 @@ class IpvsView(IptablesView):
     def rules_for(self, delivery: Delivery) -> RuleSet:
         """Return the rules of the node, with kube-proxy's desired state for a cluster with only this delivery."""
         services = ServicePorts([plain_port(delivery.port)], [[delivery.endpoint]], ())
-        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.desired import ipvs_ports
         [port] = ipvs_ports(services, self.options, self.family, "rr")
-        # Only a node in this mode needs its rules.
-        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.chains import ipvs_chains
         desired = ipvs_chains(self.options, self.family, dict(port.members)).tables
         sets = {ipvs_set(name, self.family): CurrentSet(kind, "", 0, frozenset(
             member for own, member in port.members if own == name)) for name, (kind, _comment) in IPVS_SETS.items()}

@@ -10,43 +10,22 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
-    FAILS,
-    NOT_DELIVERED,
-    UNCERTAIN,
-    UNKNOWN,
-    Cause,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import NODE_ITSELF, OTHER_NODES, OUTSIDE
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import (
-    BLOCKED,
-    LINK_DOWN,
-    NO_ROUTE,
-    UNTRACKED,
-    drop_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import (
-    CLUSTER_IP,
-    EXTERNAL_KINDS,
-    NODE_PORT,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED, Intent, endpoint_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_drops import calico_drop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import denied, is_policy_engine
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import (
-    REDIRECTED,
-    undelivered,
-    unknown_translation,
-    unmasqueraded,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import OTHER_HOST, REMOTE_POD, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, DRIFT, WARNING, Code
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import rules
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Step
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect, subtract
+from ..finding import BROKEN, DRIFT, WARNING, Code
+from ..messages import one_line
+from ..netfilter.model import IPV4
+from ..trace.evaluate.connection import Exchange
+from ..trace.model import rules
+from ..trace.model.packets import Branch, Step
+from ..trace.model.ranges import intersect, subtract
+from .cause import FAILS, NOT_DELIVERED, UNCERTAIN, UNKNOWN, Cause
+from .clients import NODE_ITSELF, OTHER_NODES, OUTSIDE
+from .drops import BLOCKED, LINK_DOWN, NO_ROUTE, UNTRACKED, drop_of
+from .frontends import CLUSTER_IP, EXTERNAL_KINDS, NODE_PORT
+from .intent import RESTRICTED, Intent, endpoint_of
+from .policies.calico_drops import calico_drop
+from .policies.denial import denied, is_policy_engine
+from .proxy_rules import REDIRECTED, undelivered, unknown_translation, unmasqueraded
+from .view import OTHER_HOST, REMOTE_POD, NodeView
 
 DIVERTED = Code(
     "diverted", BROKEN, "a nat rule of another program translates a cluster IP or node port, or ends the chain first",

@@ -7,17 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNCERTAIN, UNKNOWN, WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import PRIVATE
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import Pool
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import calico_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE, Code
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import ebpf_dataplanes
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import rules
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Step
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, intersect, only_interface
+from ..cluster.workloads import Pod
+from ..finding import BROKEN, NOTE, Code
+from ..kube_proxy.other_proxies import ebpf_dataplanes
+from ..trace.model import rules
+from ..trace.model.packets import Branch, Step
+from ..trace.model.ranges import Ranges, intersect, only_interface
+from .cause import UNCERTAIN, UNKNOWN, WORKS, Cause
+from .clients import PRIVATE
+from .pod_network.objects import Pool
+from .policies.calico_pods import calico_tables
+from .view import NodeView
 
 MASQUERADE_MISSING = Code(
     "masquerade-missing", BROKEN, "pods leave the cluster with their own address, although their IPPool has "

@@ -5,10 +5,11 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import Delivery, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.mode import NFTABLES_MODE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ..kube_proxy.nftables.desired import desired_table
+from ..kube_proxy.nftables.mode import NFTABLES_MODE
+from ..kube_proxy.nftables.names import TABLE
+from ..trace.evaluate.rule_set import RuleSet
+from .view import Delivery, NodeView
 
 
 class NftablesView(NodeView):
@@ -24,7 +25,5 @@ class NftablesView(NodeView):
         return table == TABLE
 
     def rules_for(self, delivery: Delivery) -> RuleSet:
-        # Only a node in this mode needs its rules.
-        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
         own, _warnings = desired_table(self.cluster_of(delivery), self.options, self.family)
         return self.rules.with_tables({**self.rules.tables, TABLE: own})

@@ -5,31 +5,20 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
-    FAILS,
-    NOT_DELIVERED,
-    NOT_DIAGNOSED,
-    NOT_MASQUERADED,
-    UNKNOWN,
-    Cause,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import OTHER_NODES, OUTSIDE
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED, drop_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import (
-    CLUSTER_IP,
-    EXTERNAL_IP,
-    NODE_PORT,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent, endpoint_of, refusal
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import LOCAL_POD
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN as UNKNOWN_SEVERITY
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import EXTERNAL_IPS_OFF
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import replacing_proxies
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe import describe_endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, DROP, REJECT
+from ..finding import NOTE, Code
+from ..finding import UNKNOWN as UNKNOWN_SEVERITY
+from ..kube_proxy.checks import EXTERNAL_IPS_OFF
+from ..kube_proxy.other_proxies import replacing_proxies
+from ..trace.evaluate.connection import Exchange
+from ..trace.model.describe import describe_endpoint
+from ..trace.model.ranges import intersect
+from ..trace.model.rules import DNAT, DROP, REJECT
+from .cause import FAILS, NOT_DELIVERED, NOT_DIAGNOSED, NOT_MASQUERADED, UNKNOWN, Cause
+from .clients import OTHER_NODES, OUTSIDE
+from .drops import BLOCKED, drop_of
+from .frontends import CLUSTER_IP, EXTERNAL_IP, NODE_PORT
+from .intent import Intent, endpoint_of, refusal
+from .view import LOCAL_POD
 
 OTHER_PROXY = Code("other-proxy", UNKNOWN_SEVERITY,
                    "the node has Cilium or another proxy, and neither kube-proxy nor its service rules",

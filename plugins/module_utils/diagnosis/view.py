@@ -12,38 +12,24 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import WORKLOADS, Workloads
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, frontends_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import (
-    CniObjects,
-    read_cni_objects,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import ProxyMode
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE, is_of_service
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.topology import select_endpoints
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    Ranges,
-    contains,
-    intersect,
-    single,
-    subtract,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import RECEIVED, UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
-    LOOPBACK,
-    address_number,
-    network_ranges,
-)
+from ..cluster.workloads import WORKLOADS, Workloads
+from ..kube_proxy.mode import ProxyMode
+from ..kube_proxy.nftables.names import TABLE, is_of_service
+from ..kube_proxy.objects.cluster import Cluster
+from ..kube_proxy.objects.endpoint_slices import Endpoint
+from ..kube_proxy.objects.services import ServicePort
+from ..kube_proxy.options import ProxyOptions
+from ..kube_proxy.service_ports import service_ports
+from ..kube_proxy.topology import select_endpoints
+from ..netfilter.kernel.routes import Route
+from ..netfilter.model import IPV6
+from ..node_state.state import NodeState
+from ..trace.evaluate.rule_set import RuleSet
+from ..trace.model.ranges import Ranges, contains, intersect, single, subtract, union
+from ..trace.model.routing import RECEIVED, UNICAST
+from ..trace.model.values import LOOPBACK, address_number, network_ranges
+from .frontends import CLUSTER_IP, frontends_of
+from .pod_network.objects import CniObjects, read_cni_objects
 
 #: Kinds of endpoints. ``OTHER_HOST``: a node's own address, or one outside of the cluster.
 LOCAL_POD, REMOTE_POD, OTHER_HOST = "local pod", "remote pod", "other host"

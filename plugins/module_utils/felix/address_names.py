@@ -9,17 +9,13 @@ import re
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    EMPTY_TABLE,
-    NftChain,
-    NftTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import AddressName
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, complement, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ..netfilter.nftables.model import EMPTY_TABLE, NftChain, NftTable
+from ..trace.compare.address_names import AddressName
+from ..trace.evaluate.rule_set import RuleSet
+from ..trace.model.ranges import Ranges, complement, union
+from ..trace.model.values import network_ranges
+from . import names
+from .ip_pools import Pool
 
 _destinations = re.compile(r"^(?:-d|ip6? daddr) ([0-9a-f.:/]+) ").findall
 _hairpins = re.compile(r"^(?:-s|ip6? daddr) ([0-9a-f.:]+)(?:/32|/128)? .* (?:--to-source|snat to) (\S+)").findall

@@ -9,16 +9,16 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Any, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.dataplane import observed_dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.state import render_state
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager, dataplane_of, nftables_part
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import ModuleDefinition
+from ..netfilter.model import IPV4
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import Dataplane
+from ..reconcile.definition import ModuleDefinition
+from .desired import ManagerRules
+from .detect.dataplane import observed_dataplane
+from .detect.detect import detect
+from .iptables.state import render_state
+from .module import Manager, dataplane_of, nftables_part
+from .options import CalicoOptions
 
 _Options = TypeVar("_Options", bound=CalicoOptions)
 

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import as_member
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import Rule
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Network
+from ..netfilter.rules.addresses import Network
+from . import names
+from .fields import as_member
+from .rule import Rule
 
 
 class RuleChain(NamedTuple):

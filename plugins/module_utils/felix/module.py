@@ -9,25 +9,24 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names import address_names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import in_nftables, table_error
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.state import render_state
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    FELIX_PROGRAMS,
-    OtherProgram,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, DesiredState, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
+from ..netfilter.kernel.conntrack import FlowSelector
+from ..netfilter.kernel.iptables import Iptables
+from ..netfilter.kernel.programs import FELIX_PROGRAMS, OtherProgram
+from ..netfilter.model import FAMILIES, DesiredState, Tables
+from ..netfilter.nftables.model import NftTable
+from ..netfilter.nftables.part import DesiredPart
+from ..node_state.state import NodeState
+from ..reconcile.dataplane import Dataplane
+from ..reconcile.iptables.dataplane import IptablesDataplane
+from ..reconcile.shared_table.dataplane import SharedTableDataplane
+from . import names
+from .address_names import address_names
+from .desired import ManagerRules
+from .detect.rules_on_node import in_nftables, table_error
+from .ip_pools import Pool
+from .iptables.state import render_state
+from .nftables.state import render_part
+from .options import CalicoOptions
 
 
 class Manager(NamedTuple):
@@ -54,10 +53,6 @@ def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState) -> D
     is_both = replaces_other_dataplane(options, node)
     if not options.nftables and not is_both:
         return iptables._replace(stale_flows=manager.stale_flows[0]) if manager.stale_flows else iptables
-    # An audit of a node with iptables does not compile this.
-    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.dataplane import (
-        SharedTableDataplane,
-    )
     nftables = SharedTableDataplane(names.TABLE, states.desired_part, states.absent_part, others, states.warnings,
                                     address_names=name_addresses)
     if manager.stale_flows:
@@ -115,7 +110,6 @@ class _States:
 
 def nftables_part(rules: ManagerRules, options: CalicoOptions | None = None) -> DesiredPart:
     """Return a desired state in nftables. An audit of a node with iptables does not compile the renderer."""
-    from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.state import render_part
     return render_part(rules, options)
 
 

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ..netfilter.model import IPV4
 
 #: The table in nftables, in both address families.
 TABLE = "calico"

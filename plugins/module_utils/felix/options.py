@@ -14,25 +14,14 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypedDict, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names, values
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import (
-    FelixOption,
-    Parameter,
-    Sign,
-    felix_option,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import (
-    NEWEST,
-    CalicoVersion,
-    Mark,
-    calico_version,
-    is_at_least,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO, detected, option
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+from ..messages import short_repr
+from ..netfilter.model import FAMILIES, IPV4
+from ..netfilter.rules.addresses import parse_address
+from ..option_table import AUTO, detected, option
+from ..reconcile.states import ModuleOptions
+from . import names, values
+from .parameter import FelixOption, Parameter, Sign, felix_option
+from .versions import NEWEST, CalicoVersion, Mark, calico_version, is_at_least
 
 INSERT = "insert"
 APPEND = "append"

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import Option
+from ..option_table import Option
 
 
 class Parameter(NamedTuple):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from typing import NamedTuple, Union
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import Mark
+from .versions import Mark
 
 SOURCE, DESTINATION = "source", "destination"
 IN, OUT = "in", "out"

@@ -9,16 +9,8 @@ any order.
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
-    DESTINATION,
-    Address,
-    Dnat,
-    Protocol,
-    Rule,
-    Snat,
-    jump,
-)
+from . import names
+from .rule import DESTINATION, Address, Dnat, Protocol, Rule, Snat, jump
 
 LOOPBACK_COMMENT = "BPF loopback SNAT"
 METADATA_SERVER = "169.254.169.254/32"

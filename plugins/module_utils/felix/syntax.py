@@ -9,18 +9,12 @@ from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import Rule, jump
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule_ids import (
-    APPENDS,
-    first_digest,
-    id_of,
-    next_digest,
-    rule_ids,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.shared_chains import SIGNATURES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import LAST, Jump, RankedRule, SharedChain
+from ..netfilter.model import LAST, Jump, RankedRule, SharedChain
+from . import names
+from .options import CalicoOptions
+from .rule import Rule, jump
+from .rule_ids import APPENDS, first_digest, id_of, next_digest, rule_ids
+from .shared_chains import SIGNATURES
 
 
 class Syntax(ABC):

@@ -8,21 +8,14 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import (
-    MissingKindError,
-    describe_missing,
-    kinds_read,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import (
-    iptables_chains,
-    nftables_tables,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import replaces_other_dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import Sign
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ..cluster.kinds import MissingKindError, describe_missing, kinds_read
+from ..netfilter.nftables.model import NftChain
+from ..reconcile.context import RunContext
+from . import names
+from .detect.rules_on_node import iptables_chains, nftables_tables
+from .module import replaces_other_dataplane
+from .options import CalicoOptions
+from .parameter import Sign
 
 
 def has_rule(options: CalicoOptions, context: RunContext, sign: Sign) -> bool:

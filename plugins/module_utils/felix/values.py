@@ -12,12 +12,9 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    parse_address,
-    parse_network,
-)
+from ..messages import short_repr
+from ..netfilter.model import IPV4
+from ..netfilter.rules.addresses import parse_address, parse_network
 
 DEFAULT_MARK_MASK = "0xffff0000"
 

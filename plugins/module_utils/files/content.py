@@ -12,7 +12,7 @@ import zlib
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
+from . import limits
 
 GZIP_MAGIC = b"\x1f\x8b"
 VAULT_MAGIC = b"$ANSIBLE_VAULT;"

@@ -10,12 +10,12 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, TypedDict
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import version_with_gates
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import MODES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO, detected, option
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+from ..messages import short_repr
+from ..option_table import AUTO, detected, option
+from ..reconcile.states import ModuleOptions
+from .gates import version_with_gates
+from .options import MODES
+from .versions import ProxyVersion
 
 FEATURE_GATES = "feature_gates"
 _DETECT_LOCAL = {

@@ -8,16 +8,13 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from difflib import get_close_matches
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import format_name
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import ERROR, NOTE, Code, Message
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Node
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    parse_address,
-    parse_network,
-)
+from ..cluster.fields import format_name
+from ..finding import ERROR, NOTE, Code, Message
+from ..messages import short_repr
+from ..netfilter.rules.addresses import parse_address, parse_network
+from .objects.cluster import Node
+from .objects.services import ServicePort
+from .options import ProxyOptions
 
 #: The number of node names in a warning.
 _SHOWN = 3

@@ -8,33 +8,24 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import node_name_of
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, REWRITE, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import (
-    options_from_rules,
-    versions_from_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy, last_sync
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.tables import (
-    options_from_tables,
-    versions_from_tables,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.older_state import is_older_table
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.older_state import is_older_state
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state_text import render_desired
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import STALE, Differences, Names
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import (
-    RuleChange,
-    summarize_differences,
-)
+from ..cluster.input import node_name_of
+from ..finding import DRIFT, REWRITE, Code, Finding
+from ..messages import short_repr
+from ..netfilter.kernel.programs import PROXY_PROGRAMS
+from ..netfilter.nftables.plan import TablePlan
+from ..netfilter.plan.state_text import render_desired
+from ..node_state.state import NodeState
+from ..reconcile.differences import STALE, Differences, Names
+from ..reconcile.iptables.change import PlannedChange
+from ..reconcile.iptables.differences import RuleChange, summarize_differences
+from .arguments import ProxyParams
+from .detect.rules import options_from_rules, versions_from_rules
+from .detect.running import ask_proxy, last_sync
+from .detect.tables import options_from_tables, versions_from_tables
+from .iptables import chain_names
+from .nftables.names import TABLE
+from .nftables.older_state import is_older_table
+from .older_state import is_older_state
 
 #: Older kubelets write rules in these chains, too.
 _KUBELET_CHAINS = (chain_names.FIREWALL, chain_names.MARK_DROP, chain_names.MARK_MASQ, chain_names.POSTROUTING)

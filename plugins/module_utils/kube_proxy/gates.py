@@ -13,11 +13,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import (
-    HINTS_ANNOTATIONS,
-    PROXY_VERSIONS,
-    ProxyVersion,
-)
+from .versions import HINTS_ANNOTATIONS, PROXY_VERSIONS, ProxyVersion
 
 EXTERNAL_IPS_GATE = "AllowServiceExternalIPs"
 #: The gate for node ports on loopback addresses in nftables mode. ``detect/localhost.py`` finds its value.

@@ -9,19 +9,19 @@ from abc import ABC, abstractmethod
 from collections.abc import Iterator, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.memo import Memo
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
+from ..finding import Message
+from ..memo import Memo
+from ..netfilter.kernel.programs import PROXY_PROGRAMS
+from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import Dataplane, DataplanePlan
+from .arguments import ProxyParams
+from .objects.cluster import Cluster
+from .options import ProxyOptions
+from .versions import ProxyVersion
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Outline
+    from .review.outline import Outline
 
 _Plan = TypeVar("_Plan", bound=DataplanePlan)
 

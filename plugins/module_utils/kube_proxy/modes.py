@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.mode import IPTABLES_MODE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import WritableMode
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.mode import NFTABLES_MODE
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ..node_state.state import NodeState
+from .iptables.mode import IPTABLES_MODE
+from .mode import WritableMode
+from .nftables.mode import NFTABLES_MODE
 
 #: The mode that kube-proxy has if its configuration names none.
 DEFAULT_MODE: WritableMode[Any] = IPTABLES_MODE

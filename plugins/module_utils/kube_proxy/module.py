@@ -9,43 +9,36 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from functools import lru_cache, partial
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import ClusterFile, node_name_of, read_input
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import (
-    PROXY_KINDS,
-    MissingKindError,
-    describe_missing,
-    missing_kinds,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import detect
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.localhost import is_gate_on
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import endpoint_chain
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import absent_state
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import TABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import ModeInput, runs_beside_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import mode_named, replaced_mode
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.mode import NFTABLES_MODE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
-    ZONE_LABEL,
-    Cluster,
-    Node,
-    read_cluster,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY, ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
-from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of, parse_address
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, ModuleDefinition
+from ..cluster.input import ClusterFile, node_name_of, read_input
+from ..cluster.kinds import PROXY_KINDS, MissingKindError, describe_missing, missing_kinds
+from ..cluster.mistakes import find_mistakes
+from ..memo import NO_MEMO, Memo
+from ..messages import short_repr
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.process import find_tool
+from ..netfilter.kernel.programs import PROXY_PROGRAMS
+from ..netfilter.model import FAMILIES, IPV4, IPV6
+from ..netfilter.rules.addresses import family_of, parse_address
+from ..node_state.state import NodeState
+from ..option_table import AUTO
+from ..reconcile.context import RunContext
+from ..reconcile.dataplane import Dataplane, DataplanePlan
+from ..reconcile.definition import Detection, ModuleDefinition
+from .arguments import ProxyParams
+from .checks import nearest_names
+from .detect.detect import detect
+from .detect.localhost import is_gate_on
+from .detect.old_options import observed_changes
+from .iptables.chain_names import endpoint_chain
+from .iptables.desired import absent_state
+from .iptables.ownership import TABLES
+from .mode import ModeInput, runs_beside_proxy
+from .modes import mode_named, replaced_mode
+from .nftables.mode import NFTABLES_MODE
+from .objects.cluster import ZONE_LABEL, Cluster, Node, read_cluster
+from .options import PRIMARY, ProxyOptions
+from .other_proxies import other_proxies
+from .review.review import review_of, with_placeholders
 
 TCP_BE_LIBERAL = "net/netfilter/nf_conntrack_tcp_be_liberal"
 _LOOPBACK = ("127.0.0.1", "::1")
@@ -70,8 +63,6 @@ def cluster_for(params: ProxyParams, objects: Sequence[Any] | None, warnings: li
     if source is None:
         objects = [*_of_kind("Service", "services", params.services or ()),
                    *_of_kind("EndpointSlice", "endpoint_slices", params.endpoint_slices or ())]
-        # Only objects in options need this.
-        from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes
         warnings += find_mistakes(objects)
     elif objects is None:
         objects = read_input(source, warnings)
@@ -125,11 +116,6 @@ def facts(params: ProxyParams, node: NodeState) -> object:
 def review(found: Detection[ProxyParams], context: RunContext, plans: Sequence[DataplanePlan]) -> dict[str, Any]:
     """Return the result ``review``, with the values of the Node object that the rules depend on."""
     params, cluster, node = found.params, None, {}
-    # An audit does not need this.
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.review import (
-        review_of,
-        with_placeholders,
-    )
     if params.state == "present":
         cluster = with_placeholders(cluster_for(params, found.objects, []), node_name_of(params.node_name))
         options = options_for(params, cluster, context)
@@ -143,8 +129,6 @@ def _kept(params: ProxyParams, plan: DataplanePlan) -> dict[str, Any]:
 
 def _observed_changes(params: ProxyParams, node: NodeState,
                       plans: Sequence[DataplanePlan]) -> dict[str, tuple[Any, Any]]:
-    # An audit does not need this.
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.old_options import observed_changes
     return observed_changes(params, node, plans)
 
 

@@ -11,14 +11,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.service_chains import probability
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import ChainWrite, TablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import (
-    changed_without_counters,
-)
+from ..netfilter.plan.tables import ChainWrite, TablePlan
+from ..netfilter.rules.text import target_of, without_comment
+from ..reconcile.iptables.change import PlannedChange
+from ..reconcile.iptables.differences import changed_without_counters
+from .iptables import chain_names
+from .iptables.service_chains import probability
 
 _POLICY_PREFIXES = ("KUBE-SVC-", "KUBE-SVL-")
 _no_endpoints = re.compile(r' has no (?:local )?endpoints" ').search

@@ -9,17 +9,10 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    Address,
-    Network,
-    host_cidr,
-    is_loopback,
-    parse_address,
-    parse_network,
-)
+from ..messages import short_repr
+from ..netfilter.model import FAMILIES, IPV4, IPV6
+from ..netfilter.rules.addresses import Address, Network, host_cidr, is_loopback, parse_address, parse_network
+from .versions import ProxyVersion
 
 IPTABLES, NFTABLES = "iptables", "nftables"
 #: The modes of kube-proxy that the collection supports.

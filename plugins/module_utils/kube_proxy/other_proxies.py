@@ -5,11 +5,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    PROXY_PROGRAMS,
-    OtherProgram,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ..netfilter.kernel.programs import PROXY_PROGRAMS, OtherProgram
+from ..node_state.state import NodeState
 
 #: Interfaces that only a certain proxy creates.
 _PROXY_INTERFACES = {"kube-ipvs0": "kube-proxy in IPVS mode"}

@@ -10,23 +10,17 @@ from collections.abc import Collection, Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import PORT_NAME
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows import chain_endpoints
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import (
-    CLUSTER_IPS,
-    NO_ENDPOINT_SERVICES,
-    SERVICE_IPS,
-    TABLE,
-    service_in,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import is_ipv6_server, split_key, split_port
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV6, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_comment
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ..netfilter.errors import BackendError
+from ..netfilter.ipvs import is_ipv6_server, split_key, split_port
+from ..netfilter.model import FAMILIES, IPV6, Tables
+from ..netfilter.nftables.model import EMPTY_TABLE, NftTable
+from ..netfilter.nftables.spelling import without_comment
+from ..netfilter.rules.text import target_of
+from ..node_state.state import NodeState
+from .iptables.chain_names import PORT_NAME
+from .iptables.stale_flows import chain_endpoints
+from .ipvs.names import IPVS_SIGN
+from .nftables.names import CLUSTER_IPS, NO_ENDPOINT_SERVICES, SERVICE_IPS, TABLE, service_in
 
 _cluster_ip_rule = re.compile(rf'-d (\S+)/\d+ -p (\w+) -m comment --comment "({PORT_NAME}) '
                               r'(?:cluster IP|has no (?:local )?endpoints)" -m \w+ --dport (\d+) ').match

@@ -9,17 +9,14 @@ from collections.abc import Mapping, Sequence
 from itertools import chain
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import allowed_external_ips, check_ports
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import (
-    ServicePort,
-    ServicePortName,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.topology import merge_duplicates
-from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
+from ..finding import Message
+from ..memo import NO_MEMO, Memo
+from .checks import allowed_external_ips, check_ports
+from .objects.cluster import Cluster
+from .objects.endpoint_slices import Endpoint
+from .objects.services import ServicePort, ServicePortName
+from .options import ProxyOptions
+from .topology import merge_duplicates
 
 
 class ServicePorts(NamedTuple):

@@ -19,8 +19,8 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import Endpoint, FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
+from ..netfilter.kernel.conntrack import Endpoint, FlowSelector
+from ..netfilter.rules.addresses import family_of
 
 #: Stands for all addresses of the node, in the key of a node port.
 NODE = ""

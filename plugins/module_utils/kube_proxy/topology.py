@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
+from .objects.endpoint_slices import Endpoint
+from .objects.services import ServicePort
+from .options import ProxyOptions
 
 
 class SelectedEndpoints(NamedTuple):

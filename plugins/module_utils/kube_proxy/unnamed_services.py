@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import first_names
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import DataplanePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import IptablesPlan
+from ..messages import first_names
+from ..reconcile.dataplane import DataplanePlan
+from ..reconcile.iptables.plan import IptablesPlan
 
 
 def unnamed_removals(services: Sequence[Any], plans: Sequence[DataplanePlan]) -> list[str]:

@@ -9,7 +9,7 @@ from collections.abc import Mapping, Sequence
 from itertools import islice
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ..messages import printable
 
 #: The key under which a result has the index of each entry of its diff. Action plugins record it, and remove it.
 DIFF_INDEX = "nodenet_diff_index"

@@ -7,19 +7,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts import (
-    addresses,
-    flows,
-    health_checks,
-    host,
-    ipvs,
-    listeners,
-    neighbours,
-    network,
-    nft_tables,
-    sysctls,
-)
+from .part import Part
+from .parts import addresses, flows, health_checks, host, ipvs, listeners, neighbours, network, nft_tables, sysctls
 
 PARTS: tuple[Part[Any], ...] = (
     host.HOSTNAME,

@@ -10,18 +10,14 @@ from contextlib import suppress
 from functools import partial
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
-    BackendError,
-    FlowError,
-    NetfilterError,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import IptablesTools
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables, base_name
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.all_parts import PARTS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ..netfilter.errors import BackendError, FlowError, NetfilterError
+from ..netfilter.kernel.backend import IptablesTools
+from ..netfilter.kernel.iptables import Iptables, base_name
+from ..netfilter.model import CurrentSet
+from ..netfilter.rules.save_format import Dump
+from .all_parts import PARTS
+from .part import Part
+from .state import NodeState
 
 
 def capture(node: NodeState, more: Iterable[Part[Any]] = ()) -> dict[str, Any]:

@@ -12,42 +12,24 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import (
-    NO_MEMORY,
-    InputError,
-    InputFile,
-    check_not_redacted,
-    read_text,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import is_terminal_line, skipped_note
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, SaveFormatError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import IptablesTools
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import (
-    BACKENDS,
-    LEGACY,
-    NFT,
-    base_name,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipsets import read_ipsets
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.iptables import read_iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.native_tables import (
-    with_missing_tables,
-    with_placeholders,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import SavedRules, saved_tools
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.all_parts import PARTS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part, SavedFile
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.host import HOSTNAME
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.nft_tables import RULESET_FILE
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.saved_network import (
-    NETWORK_FILES,
-    NETWORK_PARTS,
-    network_facts,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ..files.content import NO_MEMORY, InputError, InputFile, check_not_redacted, read_text
+from ..files.terminal import is_terminal_line, skipped_note
+from ..messages import one_line, short_repr
+from ..netfilter.errors import BackendError, SaveFormatError
+from ..netfilter.kernel.backend import IptablesTools
+from ..netfilter.kernel.iptables import BACKENDS, LEGACY, NFT, base_name
+from ..netfilter.model import CurrentSet
+from ..netfilter.rules.save_format import Dump
+from ..netfilter.saved.ipsets import read_ipsets
+from ..netfilter.saved.iptables import read_iptables
+from ..netfilter.saved.native_tables import with_missing_tables, with_placeholders
+from ..netfilter.saved.tools import SavedRules, saved_tools
+from .all_parts import PARTS
+from .part import Part, SavedFile
+from .parts.host import HOSTNAME
+from .parts.nft_tables import RULESET_FILE
+from .saved_network import NETWORK_FILES, NETWORK_PARTS, network_facts
+from .state import NodeState
 
 _IPSETS = SavedFile("ipset-save", "ipset save", read_ipsets)
 #: The suffixes of a node's files, with the commands that print their content.

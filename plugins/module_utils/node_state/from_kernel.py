@@ -6,36 +6,27 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
-    IptablesTools,
-    backends_to_read,
-    find_tools,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import current_generation
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import (
-    Nft,
-    chains_and_sets,
-    tables_of_newer_nft,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
+from ..netfilter.kernel.backend import IptablesTools, backends_to_read, find_tools
+from ..netfilter.kernel.borrowed_tools import BorrowedTools
+from ..netfilter.kernel.embedded_proxy import runs_proxy
+from ..netfilter.kernel.fingerprint import current_generation
+from ..netfilter.kernel.ipset import Ipset
+from ..netfilter.kernel.nft import Nft, chains_and_sets, tables_of_newer_nft
+from ..netfilter.kernel.programs import (
     EMBEDDING_PROGRAMS,
     FELIX_PROGRAMS,
     PROXY_PROGRAMS,
     OtherProgram,
     running_programs,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.host import PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-
-if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.borrowed_tools import BorrowedTools
+from ..netfilter.model import CurrentSet, Tables
+from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ..netfilter.rules.save_format import Dump
+from .part import Part
+from .parts.host import PROGRAMS
+from .state import NodeState
 
 #: The name of a chain that no table has.
 _NO_CHAIN = "nodenet-none"
@@ -123,8 +114,6 @@ class KernelState(NodeState):
         return self._once("processes", lambda: running_programs((*PROXY_PROGRAMS, *FELIX_PROGRAMS)))
 
     def _borrowed(self) -> BorrowedTools:
-        # A run that writes does not need this.
-        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.borrowed_tools import BorrowedTools
         return self._once("borrowed", lambda: BorrowedTools(self._processes(), self.notes))
 
 
@@ -132,6 +121,4 @@ def _is_active(program: OtherProgram) -> bool:
     """Return False for a program whose kube-proxy is disabled. A run that writes does not ask: it may start later."""
     if program.name not in EMBEDDING_PROGRAMS:
         return True
-    # Only k3s and MicroK8s need this.
-    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.embedded_proxy import runs_proxy
     return runs_proxy(program.pid)

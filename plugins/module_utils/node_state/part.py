@@ -9,7 +9,7 @@ from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any, Generic, NamedTuple, TypeVar
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+    from .state import NodeState
 
 _Value = TypeVar("_Value")
 

@@ -9,42 +9,19 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import LocalRoute
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
-    LINK_SYSCTLS,
-    LOCAL_TABLE,
-    MAIN_TABLE,
-    MOST_ROUTES,
-    Link,
-    Route,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ip_json import Entry, read_entries
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.links import (
-    SavedLink,
-    saved_fdb_entry,
-    saved_link,
-    saved_neighbour,
-    saved_port,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.routes import (
-    resolved,
-    saved_hop_object,
-    saved_route,
-    saved_rule,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import SavedFile
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.addresses import (
-    ADDRESSES,
-    BROADCAST_ROUTES,
-    INTERFACES,
-    LOCAL_ROUTES,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.neighbours import FDB, NEIGHBOURS, bounded
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK, SYSCTLS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import SYSCTL_FILE
+from ..netfilter.errors import BackendError
+from ..netfilter.kernel.interfaces import LocalRoute
+from ..netfilter.kernel.routes import LINK_SYSCTLS, LOCAL_TABLE, MAIN_TABLE, MOST_ROUTES, Link, Route
+from ..netfilter.model import FAMILIES, IPV4, IPV6
+from ..netfilter.rules.addresses import parse_address
+from ..netfilter.saved.ip_json import Entry, read_entries
+from ..netfilter.saved.links import SavedLink, saved_fdb_entry, saved_link, saved_neighbour, saved_port
+from ..netfilter.saved.routes import resolved, saved_hop_object, saved_route, saved_rule
+from .part import SavedFile
+from .parts.addresses import ADDRESSES, BROADCAST_ROUTES, INTERFACES, LOCAL_ROUTES
+from .parts.neighbours import FDB, NEIGHBOURS, bounded
+from .parts.network import NETWORK, SYSCTLS
+from .parts.sysctls import SYSCTL_FILE
 
 
 def _file(name: str, command: str, convert: Callable[[Entry], object]) -> SavedFile:

@@ -10,41 +10,23 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from functools import partial
 from typing import Any, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
-    AUTO,
-    CurrentRules,
-    IptablesTools,
-    select_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import LocalRoute
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    OtherProgram,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.addresses import (
-    ADDRESSES,
-    BROADCAST_ROUTES,
-    INTERFACES,
-    LOCAL_ROUTES,
-    SAVED_ADDRESSES,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.host import (
-    ALL_FAMILIES,
-    ENABLED_FAMILIES,
-    HOSTNAME,
-    PROGRAMS,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.ipvs import VIRTUAL_SERVERS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.nft_tables import NFT_TABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import sysctl_part
+from ..netfilter.errors import BackendError, NetfilterError
+from ..netfilter.ipvs import Servers
+from ..netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools, select_rules
+from ..netfilter.kernel.interfaces import LocalRoute
+from ..netfilter.kernel.iptables import NFT
+from ..netfilter.kernel.programs import OtherProgram
+from ..netfilter.model import CurrentSet
+from ..netfilter.nftables.listing import parse_table
+from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ..netfilter.rules.save_format import Dump
+from .part import Part
+from .parts.addresses import ADDRESSES, BROADCAST_ROUTES, INTERFACES, LOCAL_ROUTES, SAVED_ADDRESSES
+from .parts.host import ALL_FAMILIES, ENABLED_FAMILIES, HOSTNAME, PROGRAMS
+from .parts.ipvs import VIRTUAL_SERVERS
+from .parts.network import NETWORK
+from .parts.nft_tables import NFT_TABLES
+from .parts.sysctls import sysctl_part
 
 _Value = TypeVar("_Value")
 

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ..netfilter.model import IPV4, IPV6
 
 #: ``DNS`` is UDP with a query. ``ECHO`` is ICMP, and has no port.
 TCP, UDP, DNS, ECHO = "tcp", "udp", "dns", "echo"

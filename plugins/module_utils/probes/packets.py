@@ -12,7 +12,7 @@ import socket
 import struct
 from contextlib import suppress
 
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
+from .model import (
     ANSWERED,
     DNS,
     IGNORED,

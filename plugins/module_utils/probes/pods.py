@@ -11,16 +11,16 @@ from collections.abc import Callable, Sequence
 from contextlib import ExitStack, suppress
 from typing import NamedTuple, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import legacy_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import in_pods, run_in
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import nft_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.rtnetlink import read_network
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection, family_in
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, network_ranges
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.backend import legacy_tables
+from ..netfilter.kernel.interfaces import local_addresses
+from ..netfilter.kernel.namespaces import in_pods, run_in
+from ..netfilter.kernel.nft import nft_tables
+from ..netfilter.kernel.rtnetlink import read_network
+from ..netfilter.model import FAMILIES
+from ..trace.model.ranges import contains, union
+from ..trace.model.values import address_number, network_ranges
+from .model import Connection, family_in
 
 #: Links of a VPN, and of a virtual machine as with Kata Containers, which takes the replies to our packets.
 _DIVERTING_LINKS = ("tun", "wireguard", "bridge", "xfrm")

@@ -8,39 +8,18 @@ from __future__ import annotations
 from collections.abc import Sequence
 from threading import Lock
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import read_all_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import NETWORK_POLICY
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
-    DENIED,
-    DIVERTED,
-    ECHO,
-    OPEN,
-    PASSES,
-    STOPPED,
-    TCP,
-    UDP,
-    Connection,
-    Prediction,
-    family_in,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
-    Exchange,
-    connect,
-    with_interfaces,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import only, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
-    CLIENT_PORTS,
-    address_number,
-    network_ranges,
-    protocol_number,
-)
+from ..diagnosis.all_rules import read_all_rules
+from ..diagnosis.cause import FAILS
+from ..diagnosis.judge import judge
+from ..diagnosis.policies.denial import NETWORK_POLICY
+from ..netfilter.errors import NetfilterError
+from ..node_state.state import NodeState
+from ..trace.evaluate.connection import Exchange, connect, with_interfaces
+from ..trace.evaluate.rule_set import RuleSet
+from ..trace.model.packets import NEW, Branch, Packets
+from ..trace.model.ranges import only, single
+from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
+from .model import DENIED, DIVERTED, ECHO, OPEN, PASSES, STOPPED, TCP, UDP, Connection, Prediction, family_in
 
 #: Interfaces of programs that enforce network policies where no trace sees them.
 _HIDDEN_POLICIES = {"cilium_host": "Cilium", "bpfin.cali": "Calico's eBPF dataplane", "ovs-system": "Open vSwitch",

@@ -14,15 +14,8 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
-    FITS,
-    NO_ECHO,
-    REDUCED,
-    VANISHED,
-    Connection,
-    Sizes,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.packets import open_socket
+from .model import FITS, NO_ECHO, REDUCED, VANISHED, Connection, Sizes
+from .packets import open_socket
 
 
 class _Icmp(NamedTuple):

@@ -11,8 +11,8 @@ from contextlib import ExitStack
 from functools import partial
 from itertools import islice
 
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
+from ..node_state.from_kernel import KernelState
+from .model import (
     ARRIVED,
     DENIED,
     DIVERTED,
@@ -32,10 +32,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import 
     TrialResult,
     family_in,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.packets import attempt
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.pods import Source, find_pods, find_sources
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.prediction import Predictor
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.sizes import try_sizes
+from .packets import attempt
+from .pods import Source, find_pods, find_sources
+from .prediction import Predictor
+from .sizes import try_sizes
 
 #: The limits of one trial: connections that are opened, that are traced, and that are returned as alternatives.
 MOST_ATTEMPTS, _MOST_TRACED, _MOST_ALTERNATIVES = 3, 48, 12

@@ -10,22 +10,18 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
-    AUTO,
-    CurrentRules,
-    IptablesTools,
-    other_backend_warnings,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.newer import NewerVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
+from ..finding import Message
+from ..netfilter.errors import BackendError, NetfilterError
+from ..netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools, other_backend_warnings
+from ..netfilter.kernel.nft import has_rules
+from ..netfilter.model import IPV4
+from ..netfilter.nftables.model import NFT_FAMILIES
+from ..node_state.from_files import SavedState
+from ..node_state.from_kernel import KernelState
+from ..node_state.state import NodeState
+from .newer import NewerVersion
+from .states import RunOptions
+from .timings import PhaseTimer
 
 #: Table and name of a chain in which kube-proxy always has rules.
 _PROXY_CHAIN = ("nat", "KUBE-SERVICES")
@@ -133,7 +129,5 @@ def _node_state(options: RunOptions) -> NodeState:
     if options.state == "rendered":
         return NodeState()
     if options.saves:
-        # Its parsers take long to import, and a run on a node does not need them.
-        from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
         return SavedState(options.saves)
     return KernelState(options.lock_timeout, options.is_audit)

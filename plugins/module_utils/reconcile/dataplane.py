@@ -8,15 +8,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NamedTuple, Protocol, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
+from ..finding import Message
+from ..netfilter.diff_entry import DiffEntry
+from ..netfilter.kernel.conntrack import FlowSelector
+from ..netfilter.kernel.programs import OtherProgram
+from ..node_state.from_kernel import KernelState
+from ..trace.compare.traffic import RulesChange
+from .context import RunContext
+from .differences import Differences
+from .failure import Undo
 
 _NONE = {"added": 0, "changed": 0, "removed": 0}
 Summarized = TypeVar("Summarized")

@@ -9,14 +9,14 @@ from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.newer import NewerVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+from ..finding import Message
+from ..netfilter.model import DesiredState
+from ..netfilter.nftables.part import DesiredPart
+from ..node_state.state import NodeState
+from .context import RunContext
+from .dataplane import Dataplane, DataplanePlan
+from .newer import NewerVersion
+from .states import ModuleOptions
 
 #: The class with the options of one module.
 Params_co = TypeVar("Params_co", bound=ModuleOptions, covariant=True)

@@ -9,17 +9,13 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 from typing import Any, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
-    Detection,
-    EarlierRuns,
-    ModuleDefinition,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
+from ..finding import text_of
+from ..netfilter.errors import NetfilterError
+from .context import RunContext
+from .dataplane import PlanSummary
+from .definition import Detection, EarlierRuns, ModuleDefinition
+from .result import RunResult
+from .states import ModuleOptions
 
 _Params = TypeVar("_Params", bound=ModuleOptions)
 

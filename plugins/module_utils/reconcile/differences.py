@@ -9,7 +9,7 @@ import time
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message, text_of
+from ..finding import Message, text_of
 
 MISSING = "missing"
 CHANGED = "changed"

@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
+from ..netfilter.errors import NetfilterError, ToolError
+from .timings import PhaseTimer
 
 
 class Undo(NamedTuple):

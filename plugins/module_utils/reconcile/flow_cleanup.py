@@ -12,12 +12,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import (
-    FlowSelector,
-    delete_flows,
-    find_flows,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
+from ..netfilter.kernel.conntrack import FlowSelector, delete_flows, find_flows
+from ..runtime_files import read_runtime_file, write_runtime_file
 
 _FILE = "stale-flows"
 _SETS = ("addresses", "keep", "terminating")

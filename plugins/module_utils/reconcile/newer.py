@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code
+from ..finding import NOTE, Code
 
 NOT_RECORDED = Code("not-recorded", NOTE, "this version of kube-proxy or Felix is newer than any that was recorded",
                     "If healthy nodes differ, report it with the archive of metal.nodenet.collect")

@@ -7,22 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
-    merge_backends,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_counts
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
-
-if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_mixed import NativePart
+from ..netfilter.errors import BackendError, NetfilterError
+from ..netfilter.kernel.backend import merge_backends
+from ..netfilter.kernel.iptables import NFT
+from ..netfilter.model import Tables
+from ..netfilter.nftables.model import EMPTY_TABLE, NftTable
+from ..netfilter.nftables.spelling import without_counts
+from ..node_state.state import NodeState
+from ..trace.evaluate.rule_set import RuleSet
+from ..trace.model.host import Addresses
+from ..trace.parse.from_mixed import NativePart
 
 
 def read_node_rules(node: NodeState, family: str, addresses: Iterable[str] = ()) -> RuleSet:
@@ -60,8 +55,6 @@ def native_parts(node: NodeState, family: str, backend: str = NFT) -> dict[str, 
     dump = node.dumps(family).get(NFT) if backend == NFT else None
     if dump is None or not dump.native_tables:
         return {}
-    # Few nodes need this. See agent/imports.py.
-    from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_mixed import NativePart
     parts = {}
     for name in dump.native_tables.intersection(dump.tables):
         try:

@@ -10,24 +10,19 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import FlowError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector, find_flows
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram, describe
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import RunPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError, undone_on_failure
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import (
-    finish_cleanup,
-    frontend,
-    merge_selectors,
-    recorded_selectors,
-    start_cleanup,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult, describe_flows
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import check_traffic
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import traffic_of, unfinished_of
+from ..finding import DRIFT, WARNING, Code, Finding
+from ..netfilter.errors import FlowError, NetfilterError
+from ..netfilter.kernel.conntrack import FlowSelector, find_flows
+from ..netfilter.kernel.programs import OtherProgram, describe
+from ..trace.compare.rows import traffic_of
+from ..trace.compare.traffic import unfinished_of
+from .context import RunContext
+from .dataplane import RunPlan
+from .differences import Differences
+from .failure import ReconcileError, undone_on_failure
+from .flow_cleanup import finish_cleanup, frontend, merge_selectors, recorded_selectors, start_cleanup
+from .result import RunResult, describe_flows
+from .traffic import check_traffic
 
 STALE_FLOWS = Code("stale-flows", DRIFT, "an interrupted run has left flows to removed endpoints",
                    "Run metal.nodenet.apply, which deletes the flows")

@@ -8,19 +8,15 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable, Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import DRIFT, Code
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import (
-    DataplanePlan,
-    PlanSummary,
-    Summarized,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
+from ..finding import DRIFT, Code
+from ..netfilter.diff_entry import DiffEntry
+from ..netfilter.kernel.conntrack import FlowSelector
+from ..trace.compare.traffic import RulesChange
+from .context import RunContext
+from .dataplane import DataplanePlan, PlanSummary, Summarized
+from .differences import Differences
+from .failure import Undo
+from .node_rules import read_node_rules
 
 OTHER_MODE = Code("other-mode", DRIFT, "the node has rules of kube-proxy's other mode",
                   "Set kube_nat_mode to the mode of the node, or run metal.nodenet.apply to switch")

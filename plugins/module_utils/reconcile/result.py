@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, Message, text_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import join_port
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import DataplanePlan, PlanSummary
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import TrafficEffects
+from ..finding import Finding, Message, text_of
+from ..netfilter.diff_entry import DIFF_INDEX, DiffEntry
+from ..netfilter.ipvs import join_port
+from ..netfilter.kernel.conntrack import FlowSelector
+from ..trace.compare.traffic import TrafficEffects
+from .dataplane import DataplanePlan, PlanSummary
+from .differences import Differences
 
 
 class RunResult(NamedTuple):

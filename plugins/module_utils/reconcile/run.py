@@ -7,12 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import reconcile
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.replacement import Replacement
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+from ..netfilter.model import FAMILIES
+from .additions.plan import plan_with_additions
+from .context import RunContext
+from .dataplane import Dataplane
+from .reconcile import reconcile
+from .replacement import Replacement
+from .result import RunResult
 
 
 def run(context: RunContext, build: Callable[[], Dataplane],
@@ -33,10 +34,6 @@ def run(context: RunContext, build: Callable[[], Dataplane],
         if options.state == "gathered":
             return RunResult(gathered=dataplane.gather(context), timings=context.timer.timings)
         if context.newer and options.state == "present":
-            # A node compiles each import in each run, and few need this one.
-            from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.plan import (
-                plan_with_additions,
-            )
             plan = plan_with_additions(dataplane, context, context.newer)
         else:
             plan = dataplane.plan(context)

@@ -9,13 +9,13 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, ClassVar, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import AUTO
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import BACKENDS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import OptionTable, option
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effects import EFFECTS
+from ..netfilter.errors import NetfilterError
+from ..netfilter.kernel.backend import AUTO
+from ..netfilter.kernel.iptables import BACKENDS
+from ..netfilter.model import FAMILIES
+from ..option_table import OptionTable, option
+from ..state_dir import DEFAULT_PATH
+from ..trace.compare.effects import EFFECTS
 
 STATES = ("present", "absent", "rendered", "gathered")
 _COMPUTING = ("present", "rendered")

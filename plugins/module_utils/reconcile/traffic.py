@@ -8,16 +8,12 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import (
-    KnownAddresses,
-    RulesChange,
-    traffic_of,
-    unfinished_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ..netfilter.errors import NetfilterError
+from ..netfilter.rules.addresses import family_of
+from ..trace.compare.rows import traffic_of
+from ..trace.compare.traffic import KnownAddresses, RulesChange, unfinished_of
+from ..trace.model.ranges import union
+from ..trace.model.values import network_ranges
 
 #: No limit for the number of destinations.
 _ALL = sys.maxsize

@@ -6,16 +6,9 @@
 from __future__ import annotations
 
 import re
-from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import Content, Format
-
-
-def _from_version_1(migration: str, old: Content) -> Content:
-    # Few nodes still have such files, so an audit does not compile this.
-    from ansible_collections.metal.nodenet.plugins.module_utils.stored import version_1
-    converted: Content = getattr(version_1, migration)(old)
-    return converted
+from . import version_1
+from .format import Content, Format
 
 
 def _with_native_tables(old: Content) -> Content:
@@ -42,16 +35,16 @@ def _with_feature_gates(old: Content) -> Content:
 #: Version 3 adds Calico's dataplane ``nftables``, and the markers for its sets.
 #: Version 4 adds ``kept``. It is empty for older files, until their module runs again.
 #: Version 5 adds the option ``feature_gates``.
-LAST_APPLIED = Format("last-applied configuration", [partial(_from_version_1, "last_applied"), dict,
+LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied, dict,
                                                      lambda old: {**old, "kept": {}}, _with_feature_gates])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
-ROLLBACK_SNAPSHOT = Format("rollback snapshot", [partial(_from_version_1, "rollback_snapshot"),
+ROLLBACK_SNAPSHOT = Format("rollback snapshot", [version_1.rollback_snapshot,
                                                  lambda old: {**old, "calico": {}}])
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
 CACHED_RESULT = Format("cached result", [lambda _old: {}, lambda _old: {}])
-FOLLOW_OPTIONS = Format("follow options", [partial(_from_version_1, "follow_options")])
+FOLLOW_OPTIONS = Format("follow options", [version_1.follow_options])
 FOLLOWED_OBJECTS = Format("followed objects")
 #: Files in /run.
 RUNTIME_RECORD = Format("runtime record")
@@ -63,7 +56,7 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict], key="nod
 
 # Only on the controller.
 #: Version 3 adds ``losses``. An older plan counts as one that has shown none.
-PLAN = Format("plan", [partial(_from_version_1, "plan"), lambda old: {**old, "losses": {}}], key="plan_format")
+PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}], key="plan_format")
 #: Version 2 adds the summaries of the nodes.
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}], key="verify_format")
 LAST_SERVICES = Format("services of the last snapshot")

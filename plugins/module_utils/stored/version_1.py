@@ -12,7 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import Content
+from .format import Content
 
 _MARKER_KINDS = {"chain": "exists", "filled": "has rules", "rule": "has rule"}
 #: Options that the first form lacks, with the values that give the same rules.

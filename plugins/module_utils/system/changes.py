@@ -10,8 +10,8 @@ import os
 import stat
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import write_atomically
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ..state_dir import write_atomically
+from ..stored.format import StateError
 
 _MODE = 0o644
 _SELINUX_LABEL = "security.selinux"

@@ -12,12 +12,12 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from enum import Enum
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import find_tools, legacy_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import LEGACY, NFT
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import has_chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import nft_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ..netfilter.errors import BackendError
+from ..netfilter.kernel.backend import find_tools, legacy_tables
+from ..netfilter.kernel.iptables import LEGACY, NFT
+from ..netfilter.kernel.native_rules import has_chain
+from ..netfilter.kernel.nft import nft_tables
+from ..netfilter.model import IPV4
 
 #: When the module runs: without a task that writes rules, or before or after one.
 ALONE, BEFORE_RULES, AFTER_RULES = "alone", "before_rules", "after_rules"

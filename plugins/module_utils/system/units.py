@@ -9,9 +9,9 @@ import contextlib
 import os
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import ToolError, ToolTimeoutError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool, run_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.system.changes import SystemChanges, read_text
+from ..netfilter.errors import ToolError, ToolTimeoutError
+from ..netfilter.kernel.process import find_tool, run_tool
+from .changes import SystemChanges, read_text
 
 #: systemctl is ended after 20 idle seconds, but systemd gives a service 90 to start or stop. A new call waits for the
 #: same job.

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding, merge_subjects
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import reason_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across import egress, mtu, tunnel_ends
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.check import AcrossCheck, Summaries
+from ...module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ...module_utils.diagnosis.summary import Summary
+from ...module_utils.finding import Finding, merge_subjects
+from ...module_utils.netfilter.errors import reason_of
+from . import egress, mtu, tunnel_ends
+from .check import AcrossCheck, Summaries
 
 CHECKS: tuple[AcrossCheck, ...] = (
     tunnel_ends.CHECK,

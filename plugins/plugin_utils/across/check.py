@@ -9,8 +9,8 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE, Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ...module_utils.diagnosis.summary import NODE, Summary
+from ...module_utils.finding import Finding
 
 _Value = TypeVar("_Value")
 

@@ -8,22 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.egress import (
-    KEPT,
-    MASQUERADED,
-    STOPPED,
-    TOPIC,
-    Egress,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.masquerading import (
-    MASQUERADE_MISSING,
-    POD_ADDRESS_KEPT,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.check import AcrossCheck, Summaries
+from ...module_utils.diagnosis.checks.egress import KEPT, MASQUERADED, STOPPED, TOPIC, Egress
+from ...module_utils.diagnosis.drops import BLOCKED
+from ...module_utils.diagnosis.intent import RESTRICTED
+from ...module_utils.diagnosis.masquerading import MASQUERADE_MISSING, POD_ADDRESS_KEPT
+from ...module_utils.finding import Finding
+from ...module_utils.netfilter.model import FAMILIES
+from .check import AcrossCheck, Summaries
 
 #: Chains of programs that run on each node with the same settings. One node with such a rule shows what is meant.
 _CLUSTER_WIDE = re.compile(r"FLANNEL-|postrtg|CNI-|masq_checks|IP-MASQ|KIND-MASQ|WEAVE|ANTREA-|AWS-SNAT")

@@ -11,12 +11,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNKNOWN, WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import SIZES, Exit, Sizes
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.check import AcrossCheck, Summaries
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.tunnel_ends import about_pods, read_ends
+from ...module_utils.diagnosis.cause import UNKNOWN, WORKS, Cause
+from ...module_utils.diagnosis.pod_network.facts import SIZES, Exit, Sizes
+from ...module_utils.finding import BROKEN, WARNING, Code, Finding
+from ...module_utils.netfilter.model import FAMILIES
+from .check import AcrossCheck, Summaries
+from .tunnel_ends import about_pods, read_ends
 
 LARGE_PACKETS_LOST = Code(
     "large-packets-lost", BROKEN, "pods send packets that a link on their way cannot carry, and are not told so. "

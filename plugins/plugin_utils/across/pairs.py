@@ -7,20 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import TUNNEL_ENTRY
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.check import Summaries
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.mtu import (
-    LARGE_PACKETS_LOST,
-    arrival_cause,
-    own_causes,
-    read_sizes,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.tunnel_ends import mismatches, read_ends, read_faults
-from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
+from ...module_utils.diagnosis.cause import FAILS, Cause
+from ...module_utils.diagnosis.pod_network.facts import TUNNEL_ENTRY
+from ...module_utils.diagnosis.summary import Summary
+from ...module_utils.finding import Finding
+from ...module_utils.netfilter.model import FAMILIES
+from ..all_codes import audit_codes
+from .check import Summaries
+from .mtu import LARGE_PACKETS_LOST, arrival_cause, own_causes, read_sizes
+from .tunnel_ends import mismatches, read_ends, read_faults
 
 
 class Predictions:

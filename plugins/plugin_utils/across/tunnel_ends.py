@@ -9,9 +9,9 @@ from collections import Counter
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.pod_routes import POD_ROUTE
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import (
+from ...module_utils.diagnosis.cause import UNKNOWN, Cause
+from ...module_utils.diagnosis.checks.pod_routes import POD_ROUTE
+from ...module_utils.diagnosis.pod_network.facts import (
     FAULTS,
     POD_NETWORK_RISK,
     TUNNEL_ENDS,
@@ -23,12 +23,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_networ
     Tunnel,
     TunnelEnds,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import VXLAN
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.ways import TITLES
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.check import AcrossCheck, Summaries
-from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
+from ...module_utils.diagnosis.pod_network.objects import VXLAN
+from ...module_utils.diagnosis.pod_network.ways import TITLES
+from ...module_utils.finding import Finding
+from ...module_utils.netfilter.model import FAMILIES
+from ..all_codes import audit_codes
+from .check import AcrossCheck, Summaries
 
 
 def read_ends(summaries: Summaries, family: str) -> dict[str, TunnelEnds]:

@@ -13,10 +13,10 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LIST, LogEntry, service_of
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.unmatched import Unmatched
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, AuditResponse
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.recent import RecentChanges
+from ...module_utils.audit.changes import LIST, LogEntry, service_of
+from ...module_utils.audit.unmatched import Unmatched
+from ...module_utils.commands.node_audit import AuditRequest, AuditResponse
+from .recent import RecentChanges
 
 #: Seconds by which a node can learn of a change earlier than the controller.
 _AHEAD = 1.0

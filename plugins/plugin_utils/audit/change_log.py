@@ -14,7 +14,7 @@ import json
 import math
 import time
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry, entries_from_json
+from ...module_utils.audit.changes import LogEntry, entries_from_json
 
 #: An entry without a key: all changes before its time are in the log.
 CONFIRMED = "confirmed"

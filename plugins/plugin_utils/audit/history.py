@@ -19,10 +19,10 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LIST, WATCH, Key, LogEntry, key_of
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import Pager, Resource, Transport
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Watcher, WatchOptions
+from ...module_utils.audit.changes import LIST, WATCH, Key, LogEntry, key_of
+from ...module_utils.cluster.api_client import ApiError
+from ...module_utils.cluster.listing import Pager, Resource, Transport
+from ...module_utils.cluster.watch import Watcher, WatchOptions
 
 #: Seconds that a watch lasts. The server sends a bookmark about 2 seconds before the end, and none in a shorter watch.
 _WATCH_SECONDS = 3

@@ -14,10 +14,10 @@ import pickle
 from contextlib import suppress
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import entries_from_json
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import compress, decompress
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors, write_private
+from ...module_utils.audit.changes import entries_from_json
+from ...module_utils.commands.node_audit import compress, decompress
+from ..files import file_errors, write_private
+from .change_log import ChangeLog
 
 #: So many old changes are compressed together, and so many such parts are merged.
 _PART_SIZE, _MAX_PARTS = 50, 30

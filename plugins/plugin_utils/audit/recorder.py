@@ -19,22 +19,17 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry, key_of
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Listing
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import (
-    CONFIRMED,
-    PATIENCE,
-    REQUESTS,
-    UNANSWERED,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.history import History, version_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.background import start_process
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import select
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import Snapshot
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
+from ...module_utils.audit.changes import LogEntry, key_of
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.cluster.listing import RESOURCES, Listing
+from ..background import start_process
+from ..cluster.file import load_items
+from ..cluster.reduce import reduce_objects
+from ..cluster.selection import select
+from ..cluster.snapshot import Snapshot
+from ..cluster.transport import connected
+from .change_log import CONFIRMED, PATIENCE, REQUESTS, UNANSWERED
+from .history import History, version_of
 
 #: Seconds after which the log is confirmed even if no reader asks. Otherwise a cache that lags could hide the changes
 #: that a frozen kube-proxy lacks.

@@ -22,11 +22,11 @@ from collections.abc import Callable, Iterator
 from functools import partial
 from typing import IO, Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import GZIP_MAGIC, InputError, InputFile
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts import is_bundle_archive, may_be_needed
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.files import limits
+from ...module_utils.files.content import GZIP_MAGIC, InputError, InputFile
+from ...module_utils.messages import one_line, short_repr
+from .layouts import is_bundle_archive, may_be_needed
 
 _OPENERS: dict[bytes, Callable[..., Any]] = {GZIP_MAGIC: gzip.open, b"\xfd7zXZ\0": lzma.open, b"BZh": bz2.open}
 _ZIP_MAGIC = b"PK\x03\x04"

@@ -15,14 +15,14 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import object_identity
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import MARKER_KIND
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import Collected, without_secrets
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts import COLLECTED
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import file_errors, write_private
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import kind_of, reduce_workload
+from ...module_utils.cluster.file import object_identity
+from ...module_utils.cluster.kept_fields import MARKER_KIND
+from ...module_utils.cluster.reduce import compress_items
+from ..audit.collected import Collected, without_secrets
+from ..files import file_errors, write_private
+from ..report.results import results_folder
+from ..workloads.fields import kind_of, reduce_workload
+from .layouts import COLLECTED
 
 
 def keep_node(host: str, node: str, collected: Collected) -> None:

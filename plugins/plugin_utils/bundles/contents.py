@@ -12,19 +12,14 @@ from functools import partial
 from typing import NamedTuple, NoReturn
 
 import ansible.constants as C
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputFile
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.archive import is_archive, is_hidden, unpack_archive
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts import (
-    LAYOUTS,
-    OBJECTS,
-    has_objects_name,
-    is_bundle_archive,
-    node_file,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
-from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import decrypted, decrypted_path
+
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.files.content import InputFile
+from ...module_utils.messages import printable
+from ..files import once_per_run
+from ..vault import decrypted, decrypted_path
+from .archive import is_archive, is_hidden, unpack_archive
+from .layouts import LAYOUTS, OBJECTS, has_objects_name, is_bundle_archive, node_file
 
 _SIGNS = {tool: re.compile(rf"(?:^|(?<=/))(?:{layout.sign})$").search for tool, layout in LAYOUTS.items()}
 

@@ -9,7 +9,7 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import COMMANDS, ENDINGS
+from ...module_utils.node_state.from_files import COMMANDS, ENDINGS
 
 #: What a file can have besides the parts of a node in ``node_state/from_files.py``.
 OBJECTS, HOSTNAME, ADDRESSES = "objects", "hostname", "addresses"

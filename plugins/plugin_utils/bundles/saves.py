@@ -11,28 +11,19 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 import ansible.constants as C
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError, InputFile, read_text
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import (
-    COMMANDS,
-    NodeFiles,
-    SavedState,
-    find_node_files,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import read_collected
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import Member, has_members, members_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts import (
-    ADDRESSES,
-    COLLECTED,
-    HOSTNAME,
-    OBJECTS,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.nodes import describe_nodes, internal_ip
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import objects_in
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
-from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import decrypted
+
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.files.content import InputError, InputFile, read_text
+from ...module_utils.node_state.from_capture import CapturedState
+from ...module_utils.node_state.from_files import COMMANDS, NodeFiles, SavedState, find_node_files
+from ...module_utils.node_state.state import NodeState
+from ..audit.collected import read_collected
+from ..cluster.nodes import describe_nodes, internal_ip
+from ..cluster.sources import objects_in
+from ..files import once_per_run
+from ..vault import decrypted
+from .contents import Member, has_members, members_of
+from .layouts import ADDRESSES, COLLECTED, HOSTNAME, OBJECTS
 
 _in_export = re.compile(r"(?:^|/)(?:cluster-scoped-resources|namespaces)/").search
 

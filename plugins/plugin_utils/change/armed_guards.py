@@ -13,10 +13,10 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import confirm_command, rollback_command
-from ansible_collections.metal.nodenet.plugins.plugin_utils.host_notes import HostNotes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import remote_state_dir
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ..host_notes import HostNotes
+from ..node.transfer import remote_state_dir
+from ..report.host_ranges import compact_hosts
+from .commands import confirm_command, rollback_command
 
 _NOTES = "armed-guards"
 

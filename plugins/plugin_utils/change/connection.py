@@ -10,7 +10,8 @@ from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure
 from ansible.plugins.connection import ConnectionBase
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE
+
+from ..report.results import UNREACHABLE
 
 
 def failing_if_lost(run: Callable[[], dict[str, Any]], variables: Mapping[str, Any]) -> dict[str, Any]:

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import Demands, NodeModules, failure_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
+from .modules import Demands, NodeModules, failure_of
+from .window import Window
 
 Results = dict[str, dict[str, Any]]
 

@@ -8,13 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import LOSSES, unshown_losses
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.objects import fixed_part, unreviewed_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import unreviewed
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.plan_file import is_planned_input, read_plan
+from ...module_utils.stored.format import StateError
+from ..cluster.file import load_items
+from ..report.plan_file import is_planned_input, read_plan
+from .losses import LOSSES, unshown_losses
+from .objects import fixed_part, unreviewed_objects
+from .review import unreviewed
+from .values import first_of
 
 
 class EnforcedPlan:

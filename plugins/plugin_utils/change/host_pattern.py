@@ -11,8 +11,9 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.inventory.manager import InventoryManager, split_host_pattern
 from ansible.parsing.dataloader import DataLoader
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+
+from ..report.host_ranges import compact_hosts
+from ..settings import Variables
 
 
 def pattern_problem(groups: Mapping[str, Sequence[str]], pattern: Any, limit: str | None) -> str:

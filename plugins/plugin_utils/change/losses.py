@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effects import DROPPED, REJECTED
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
+from ...module_utils.trace.compare.effects import DROPPED, REJECTED
+from ...module_utils.trace.compare.traffic import unfinished_of
 
 LOSSES = (DROPPED, REJECTED)
 

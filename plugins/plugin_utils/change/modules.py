@@ -13,16 +13,11 @@ from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.common.yaml import yaml_load
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import with_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import load_action
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import UNREACHABLE, without_index
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import (
-    KUBE_PROXY,
-    Options,
-    Variables,
-    audited_modules,
-    node_options,
-)
+
+from ..inner_action import load_action
+from ..report.results import UNREACHABLE, without_index
+from ..settings import KUBE_PROXY, Options, Variables, audited_modules, node_options
+from .review import with_options
 
 _ROLES = Path(__file__).resolve().parents[3] / "roles"
 #: The defaults that the role ``node`` loads. Variables of the user may refer to them.

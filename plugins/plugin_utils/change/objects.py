@@ -13,12 +13,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import (
-    POOL_RULE_FIELDS,
-    PROXY_CONFIG_KEY,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_NAME_LABEL
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import changed_fields
+from ...module_utils.cluster.kept_fields import POOL_RULE_FIELDS, PROXY_CONFIG_KEY
+from ...module_utils.kube_proxy.versions import PROXY_NAME_LABEL
+from .values import changed_fields
 
 _PROXY_KINDS = ("Service", "ServiceCIDR", "ConfigMap")
 _CALICO_KINDS = ("IPPool", "BGPConfiguration", "FelixConfiguration", "ClusterInformation")

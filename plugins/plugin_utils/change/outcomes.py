@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
+from ..report.host_ranges import compact_hosts
+from ..report.results import error_of
 
 CHANGED = "changed"
 UNCHANGED = "unchanged"

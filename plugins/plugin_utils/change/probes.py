@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ...module_utils.messages import short_repr
 
 #: What messages call each kind.
 KINDS = {"command": "command", "tcp": "TCP connection", "url": "HTTP request"}

@@ -15,12 +15,12 @@ from datetime import datetime, timezone
 from statistics import median_low
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import ROLLED_BACK, format_time
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.history import ARMED
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_RUN
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ...module_utils.agent.commit_confirm.guard import ROLLED_BACK, format_time
+from ...module_utils.agent.commit_confirm.history import ARMED
+from ...module_utils.stored.format import StateError
+from ...module_utils.stored.formats import LAST_RUN
+from ..files import write_private
+from ..report.host_ranges import compact_hosts
 
 #: The values of ``nodenet_rollback_run`` that are not the id of a run.
 NEWEST = "newest"

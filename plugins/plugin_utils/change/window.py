@@ -10,9 +10,10 @@ from functools import cached_property
 from typing import Any
 
 from ansible.module_utils.common.validation import check_type_list
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.enforce import EnforcedPlan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import probe_steps
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import as_switch
+
+from ..settings import as_switch
+from .enforce import EnforcedPlan
+from .probes import probe_steps
 
 _NO_NODE = ("nodenet_strict: this host is no Node of the cluster. If it is one, set node_name. Otherwise leave it out "
             "with nodenet_hosts or --limit")

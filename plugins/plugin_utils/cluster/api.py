@@ -13,20 +13,13 @@ from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_groups import CalicoGroups, GroupUnavailable
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import (
-    RESOURCES,
-    ListExpired,
-    Listing,
-    Pager,
-    Resource,
-    metadata_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
+from ...module_utils.cluster.api_client import ApiError
+from ...module_utils.cluster.calico_groups import CalicoGroups, GroupUnavailable
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.cluster.listing import RESOURCES, ListExpired, Listing, Pager, Resource, metadata_of
+from ...module_utils.cluster.reduce import has_calico
+from .time_limit import TimeLimit
+from .transport import connected
 
 #: How often to read a list whose pages expire before the last one is read.
 _ATTEMPTS = 3

@@ -12,19 +12,13 @@ from contextlib import contextmanager
 from typing import Any
 
 import yaml
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import (
-    EXPORT_ADVICE,
-    ClusterFileError,
-    decompress,
-    list_items,
-    parse_json,
-    read_file,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.transcript import is_json
-from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import NO_MEMORY
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import decrypted_path
+
+from ...module_utils.cluster.file import EXPORT_ADVICE, ClusterFileError, decompress, list_items, parse_json, read_file
+from ...module_utils.cluster.transcript import is_json
+from ...module_utils.files import limits
+from ...module_utils.files.content import NO_MEMORY
+from ...module_utils.messages import one_line, short_repr
+from ..vault import decrypted_path
 
 _SafeLoader: Any = getattr(yaml, "CSafeLoader", yaml.SafeLoader)
 _TAG = "tag:yaml.org,2002:"

@@ -11,9 +11,10 @@ from ipaddress import ip_address
 from typing import Any, NamedTuple
 
 import ansible.constants as C
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items, no_garbage_collection
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+
+from ..files import once_per_run
+from ..settings import Variables
+from .file import load_items, no_garbage_collection
 
 
 class InventoryHost(NamedTuple):

@@ -11,9 +11,10 @@ from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
 import yaml
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError, read_text
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
+
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.files.content import InputError, read_text
+from ...module_utils.messages import one_line, short_repr
 
 _PATHS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
 _CREDENTIALS = ("token", "api_key", "password", "client-key-data", "id-token", "refresh-token", "client-secret")

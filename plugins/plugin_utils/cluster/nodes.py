@@ -9,10 +9,10 @@ import re
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import KubernetesObject
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import ZONE_LABEL
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
+from ...module_utils.cluster.fields import KubernetesObject
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.kube_proxy.objects.cluster import ZONE_LABEL
+from ...module_utils.netfilter.rules.addresses import parse_address
 
 _ROLE_PREFIX = "node-role.kubernetes.io/"
 _minor_version = re.compile(r"v?([0-9]+)\.([0-9]+)").match

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.libraries import controller_package
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.messages import one_line, short_repr
+from ..libraries import controller_package
 
 POOL, SERVICE_CIDR, POD_CIDR, NODE_NETWORK = "pool", "service CIDR", "pod CIDR", "node network"
 

@@ -10,11 +10,11 @@ import os
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import POD_NAMES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.messages import printable
+from ...module_utils.stored.format import NewerFormatError, StateError
+from ...module_utils.stored.formats import POD_NAMES
+from ..files import write_private
 
 
 def pod_names(items: Iterable[Any]) -> dict[str, str]:

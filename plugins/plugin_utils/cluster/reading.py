@@ -9,8 +9,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
-from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import run_action
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables, snapshot_options
+
+from ..inner_action import run_action
+from ..settings import Variables, snapshot_options
 
 
 def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any]) -> dict[str, Any]:

@@ -14,31 +14,18 @@ from typing import Any, NamedTuple
 
 import yaml
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import PROXY_CONFIG_KEY
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read, with_markers
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import find_mistakes
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import (
-    compress_items,
-    is_proxy_config,
-    reduce_items,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import no_garbage_collection, parse_yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import (
-    beside_snapshot,
-    pod_names,
-    read_pod_names,
-    write_pod_names,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_files, load_cluster
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import (
-    once_per_run,
-    sha256_in_name,
-    sha256_of,
-    write_private,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import decrypted_path
+
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.cluster.kept_fields import PROXY_CONFIG_KEY
+from ...module_utils.cluster.kinds import kinds_read, with_markers
+from ...module_utils.cluster.mistakes import find_mistakes
+from ...module_utils.cluster.reduce import compress_items, is_proxy_config, reduce_items
+from ...module_utils.messages import one_line
+from ..files import once_per_run, sha256_in_name, sha256_of, write_private
+from ..vault import decrypted_path
+from .file import no_garbage_collection, parse_yaml
+from .pod_names import beside_snapshot, pod_names, read_pod_names, write_pod_names
+from .sources import find_files, load_cluster
 
 #: Follows the path of a reduced file.
 _NAMES = ".pods"

@@ -13,8 +13,8 @@ from http.client import HTTPException
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess, ApiClient, ApiError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import call_within
+from ...module_utils.cluster.api_client import ApiAccess, ApiClient, ApiError
+from .time_limit import call_within
 
 _GROUP = "authorization.k8s.io"
 #: Seconds for which the server may be silent, and for all questions together.

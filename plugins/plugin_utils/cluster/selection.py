@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.libraries import controller_package
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.cluster.kept_fields import KEPT_FIELDS
+from ...module_utils.messages import one_line, short_repr
+from ..libraries import controller_package
 
 #: Nodes have no JMESPath.
 IGNORED_BY_FOLLOW = ("nodenet_select has no effect on the service of the role follow, which also writes rules for the "

@@ -12,16 +12,11 @@ from collections.abc import Collection
 from contextlib import suppress
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_SERVICES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import (
-    file_errors,
-    sha256_in_name,
-    sha256_of,
-    write_private,
-)
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.messages import one_line
+from ...module_utils.stored.format import NewerFormatError, StateError
+from ...module_utils.stored.formats import LAST_SERVICES
+from ..files import file_errors, sha256_in_name, sha256_of, write_private
 
 #: Number of snapshots that are kept.
 _KEPT = 5

@@ -14,39 +14,21 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.module_utils.common.validation import check_type_list
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_locks import in_one_group
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import (
-    ClusterFileError,
-    decompress,
-    list_items,
-    object_identity,
-    read_file,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import MARKER_KIND
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.mistakes import meant_kind, mistyped_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError, check_not_redacted
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.contents import (
-    Member,
-    files_below,
-    has_members,
-    members_of,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.layouts import (
-    OBJECTS,
-    is_bundle_archive,
-    may_be_needed,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import (
-    load_items,
-    no_garbage_collection,
-    parse_documents,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import title
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.version_3 import as_version_3
-from ansible_collections.metal.nodenet.plugins.plugin_utils.vault import decrypted, use_vault_passwords
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import BLOCKS, WORKLOAD_RESOURCES, kind_of
+
+from ...module_utils.cluster.calico_locks import in_one_group
+from ...module_utils.cluster.file import ClusterFileError, decompress, list_items, object_identity, read_file
+from ...module_utils.cluster.kept_fields import MARKER_KIND
+from ...module_utils.cluster.listing import RESOURCES
+from ...module_utils.cluster.mistakes import meant_kind, mistyped_kinds
+from ...module_utils.cluster.reduce import reduce_items
+from ...module_utils.files.content import InputError, check_not_redacted
+from ..bundles.contents import Member, files_below, has_members, members_of
+from ..bundles.layouts import OBJECTS, is_bundle_archive, may_be_needed
+from ..vault import decrypted, use_vault_passwords
+from ..workloads.fields import BLOCKS, WORKLOAD_RESOURCES, kind_of
+from .file import load_items, no_garbage_collection, parse_documents
+from .selection import title
+from .version_3 import as_version_3
 
 #: Other programs have kinds with the same names, such as the Nodes of Longhorn.
 _API_GROUPS = {kind: {path.split("/")[2] if path.startswith("/apis/") else "" for path in found.paths}

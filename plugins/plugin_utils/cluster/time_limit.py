@@ -17,8 +17,8 @@ from contextlib import suppress
 from queue import Empty, SimpleQueue
 from typing import Any, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
+from ...module_utils.cluster.api_client import ApiError
+from ...module_utils.cluster.file import ClusterFileError
 
 #: The default of ``total_timeout`` is the larger of these seconds and this multiple of ``timeout``. An API server
 #: forgets the rest of a list after five to ten minutes.

@@ -18,20 +18,11 @@ from ipaddress import ip_address
 from typing import Any
 from urllib.parse import unquote, urlencode, urlsplit
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError, without_credentials
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.credential_plugin import plugin_of, with_time_limit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import (
-    connection_options,
-    hide_credentials,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import (
-    NoAnswer,
-    TimeLimit,
-    Work,
-    call_within,
-    current_work,
-)
+from ...module_utils.cluster.api_client import ApiError, without_credentials
+from ...module_utils.cluster.file import ClusterFileError
+from .credential_plugin import plugin_of, with_time_limit
+from .kubeconfig import connection_options, hide_credentials
+from .time_limit import NoAnswer, TimeLimit, Work, call_within, current_work
 
 #: How often to repeat a request that the server refuses with the header ``Retry-After``, as kubectl does.
 _REFUSALS = 10

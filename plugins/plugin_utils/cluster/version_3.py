@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import keep_fields
+from ...module_utils.cluster.reduce import keep_fields
 
 _FELIX_FIELDS = (
     "bpfEnabled", "chainInsertMode", "externalNodesList", "featureDetectOverride", "floatingIPs", "interfaceExclude",

@@ -9,13 +9,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import read_cni_objects
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Node
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import family_in
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, contains, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, network_ranges
+from ...module_utils.cluster.workloads import Pod
+from ...module_utils.diagnosis.pod_network.objects import read_cni_objects
+from ...module_utils.kube_proxy.objects.cluster import Node
+from ...module_utils.netfilter.model import FAMILIES
+from ...module_utils.probes.model import family_in
+from ...module_utils.trace.model.ranges import Ranges, contains, union
+from ...module_utils.trace.model.values import address_number, network_ranges
 
 #: Unspecified, loopback, link-local and multicast addresses, and the metadata services of clouds.
 _NEVER = ("0.0.0.0/8", "127.0.0.0/8", "169.254.0.0/16", "224.0.0.0/3", "100.100.100.200", "168.63.129.16",

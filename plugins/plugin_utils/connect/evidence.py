@@ -9,27 +9,11 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.probes import model
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
-    Attempt,
-    Connection,
-    Prediction,
-    Trial,
-    TrialResult,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.trials import MOST_ATTEMPTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.measurement import (
-    DENIED,
-    ERRORS,
-    FAILS,
-    PROBABLY_FAILS,
-    STOPPED,
-    UNCLEAR,
-    UNTESTED,
-    WORKS,
-    Measurement,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.targets import Route
+from ...module_utils.probes import model
+from ...module_utils.probes.model import Attempt, Connection, Prediction, Trial, TrialResult
+from ...module_utils.probes.trials import MOST_ATTEMPTS
+from .measurement import DENIED, ERRORS, FAILS, PROBABLY_FAILS, STOPPED, UNCLEAR, UNTESTED, WORKS, Measurement
+from .targets import Route
 
 _POSSIBLE = (model.PASSES, model.OPEN)
 

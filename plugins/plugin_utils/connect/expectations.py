@@ -5,12 +5,12 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import drops
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.mtu import LARGE_PACKETS_LOST
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.pairs import Predictions
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.measurement import STOPPED, WORKS, Measurement
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit
+from ...module_utils.diagnosis import drops
+from ...module_utils.finding import Finding
+from ..across.mtu import LARGE_PACKETS_LOST
+from ..across.pairs import Predictions
+from ..report.audit import Audit
+from .measurement import STOPPED, WORKS, Measurement
 
 #: Causes that stop some or all packets of pods on a node. Their findings name services, and not other nodes.
 _DROPS = {code.name for code in (drops.BLOCKED, drops.FORWARDING_OFF, drops.NO_ROUTE, drops.RP_FILTER, drops.MARTIAN)}

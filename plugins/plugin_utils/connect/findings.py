@@ -7,19 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE, Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
-    BROKEN,
-    NOTE,
-    WARNING,
-    Code,
-    Finding,
-    merge_subjects,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.mtu import LARGE_PACKETS_LOST
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.expectations import Expectations
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.measurement import (
+from ...module_utils.diagnosis.summary import NODE, Summary
+from ...module_utils.finding import BROKEN, NOTE, WARNING, Code, Finding, merge_subjects
+from ...module_utils.netfilter.model import IPV6
+from ..across.mtu import LARGE_PACKETS_LOST
+from ..report.audit import Audit, with_findings
+from .expectations import Expectations
+from .measurement import (
     ERRORS,
     FAILS,
     NOT_MEASURED,
@@ -30,7 +24,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.measurement 
     Measurement,
     measurements_in,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, with_findings
 
 PATH_FAILS = Code(
     "path-fails", BROKEN, "with `nodenet_connect`: real connections between pods fail, although the rules and routes "

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
+from ...module_utils.diagnosis.summary import Summary
 
 #: Topics of a node's summary: its measurements by family, and why it has none.
 MEASURED, NOT_MEASURED = "measured", "not_measured"

@@ -15,10 +15,10 @@ from collections.abc import Mapping
 from pathlib import Path
 from uuid import UUID, uuid4
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE, Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import ProbeResponse
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.survey import Survey
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
+from ...module_utils.diagnosis.summary import NODE, Summary
+from ...module_utils.probes.model import ProbeResponse
+from ..report.results import results_folder
+from .survey import Survey
 
 
 class SurveyFiles:

@@ -8,28 +8,16 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Fact, Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import read_cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
-    Connection,
-    ProbeRequest,
-    ProbeResponse,
-    Trial,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.trials import NO_POD
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.addresses import OwnAddresses, enabled_pools
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.evidence import Checked, Evidence
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.measurement import (
-    MEASURED,
-    NOT_MEASURED,
-    PROBABLY_FAILS,
-    UNCLEAR,
-    WORKS,
-    Measurement,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.targets import choose_routes
+from ...module_utils.cluster.workloads import Pod
+from ...module_utils.diagnosis.summary import Fact, Summary
+from ...module_utils.kube_proxy.objects.cluster import read_cluster
+from ...module_utils.kube_proxy.versions import PROXY_VERSIONS
+from ...module_utils.probes.model import Connection, ProbeRequest, ProbeResponse, Trial
+from ...module_utils.probes.trials import NO_POD
+from .addresses import OwnAddresses, enabled_pools
+from .evidence import Checked, Evidence
+from .measurement import MEASURED, NOT_MEASURED, PROBABLY_FAILS, UNCLEAR, WORKS, Measurement
+from .targets import choose_routes
 
 #: Seconds to wait for a reply in each round: trial, check, trial, check. TCP repeats its first packet after one.
 SECONDS = (1.5, 1.5, 2.5, 1.5)

@@ -9,13 +9,13 @@ from bisect import bisect_left
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import usable_endpoints
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import DNS, TCP, UDP, Connection
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.trials import MOST_ATTEMPTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.addresses import OwnAddresses, is_forbidden
+from ...module_utils.diagnosis.intent import usable_endpoints
+from ...module_utils.kube_proxy.objects.cluster import Cluster
+from ...module_utils.kube_proxy.objects.endpoint_slices import Endpoint
+from ...module_utils.netfilter.model import FAMILIES
+from ...module_utils.probes.model import DNS, TCP, UDP, Connection
+from ...module_utils.probes.trials import MOST_ATTEMPTS
+from .addresses import OwnAddresses, is_forbidden
 
 #: For each node and family: other nodes, endpoints on each of them, and pods of the DNS whose nodes are asked.
 _MOST_PEERS, _MOST_ENDPOINTS, _MOST_DNS_PODS = 3, 6, 6

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import (
+from ...module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
+from ...module_utils.cluster.workloads import Pod
+from ...module_utils.diagnosis.frontends import (
     FLOATING_IP,
     HOST_PORT,
     NODE_ADDRESS,
@@ -19,28 +19,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends 
     UNUSED_IP,
     frontends_of,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import pool_networks
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.objects import read_endpoints
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.destination import (
-    AskedFrontend,
-    Destination,
-    Lookup,
-    read_newest,
-    single_endpoint,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import Target, canonical, family_at
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import (
-    guess_node,
-    is_in_disabled_pool,
-    is_within,
-    objects_of,
-    pod_at,
-    running_pods,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.services import service_named, to_service
+from ...module_utils.diagnosis.view import pool_networks
+from ...module_utils.felix.floating_ips.objects import read_endpoints
+from ...module_utils.kube_proxy.objects.cluster import Cluster
+from ...module_utils.kube_proxy.objects.services import ServicePort
+from ...module_utils.messages import short_repr
+from .destination import AskedFrontend, Destination, Lookup, read_newest, single_endpoint
+from .names import Target, canonical, family_at
+from .pods import guess_node, is_in_disabled_pool, is_within, objects_of, pod_at, running_pods
+from .services import service_named, to_service
 
 #: The values of hostIP that stand for all addresses of the node.
 _ANY = ("", "0.0.0.0", "::")

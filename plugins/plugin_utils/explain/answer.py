@@ -8,24 +8,18 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
-    FAILS,
-    UNCERTAIN,
-    UNKNOWN,
-    WORKS,
-    Cause,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.coverage import LARGE_PACKETS
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, DROP, REJECT
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.mtu import LARGE_PACKETS_LOST
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path, Problem, describe_step
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probe_answer import Proof
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probes import Probes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import wrap
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ...module_utils.diagnosis.cause import FAILS, UNCERTAIN, UNKNOWN, WORKS, Cause
+from ...module_utils.diagnosis.coverage import LARGE_PACKETS
+from ...module_utils.finding import BROKEN, NOTE, Finding
+from ...module_utils.messages import printable
+from ...module_utils.trace.model.rules import DNAT, DROP, REJECT
+from ..across.mtu import LARGE_PACKETS_LOST
+from ..report.audit import wrap
+from ..report.host_ranges import compact_hosts
+from .follow import Follower
+from .paths import Path, Problem, describe_step
+from .probe_answer import Proof
+from .probes import Probes
 
 YES, NO, PARTLY = "yes", "no", "partly"
 #: Number of causes, endpoints or conditions that the lines name. The page has all paths.

@@ -10,30 +10,22 @@ from collections.abc import Mapping
 from contextlib import closing, suppress
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_groups import CalicoGroups
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Pager
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import POD
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import pool_networks
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import (
-    CalicoUnavailable,
-    Forbidden,
-    list_resource,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.addresses import (
-    node_at,
-    read_addresses,
-    service_port_at,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import SERVICE_LABEL, Names, Target
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import is_within, node_with_pod_cidr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.api import read_workloads
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import BLOCKS, WORKLOAD_RESOURCES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import read_marker
+from ...module_utils.cluster.calico_groups import CalicoGroups
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.cluster.kinds import markers
+from ...module_utils.cluster.listing import RESOURCES, Pager
+from ...module_utils.cluster.reduce import has_calico
+from ...module_utils.cluster.workloads import POD
+from ...module_utils.diagnosis.view import pool_networks
+from ..cluster.api import CalicoUnavailable, Forbidden, list_resource
+from ..cluster.time_limit import TimeLimit
+from ..cluster.transport import connected
+from ..workloads.api import read_workloads
+from ..workloads.fields import BLOCKS, WORKLOAD_RESOURCES
+from ..workloads.objects import read_marker
+from .addresses import node_at, read_addresses, service_port_at
+from .names import SERVICE_LABEL, Names, Target
+from .pods import is_within, node_with_pod_cidr
 
 _NO_PODS = "Pods could not be read. Allow the verb list for the resource pods"
 

@@ -9,14 +9,14 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import Sizes, TunnelEnds
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.summaries import sizes, tunnel_ends
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.ways import ways_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.mtu import arrival_cause, own_causes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.tunnel_ends import mismatch
+from ...module_utils.diagnosis.cause import Cause
+from ...module_utils.diagnosis.check import Hop
+from ...module_utils.diagnosis.pod_network.facts import Sizes, TunnelEnds
+from ...module_utils.diagnosis.pod_network.summaries import sizes, tunnel_ends
+from ...module_utils.diagnosis.pod_network.ways import ways_of
+from ...module_utils.netfilter.errors import NetfilterError
+from ..across.mtu import arrival_cause, own_causes
+from ..across.tunnel_ends import mismatch
 
 
 class Side(NamedTuple):

@@ -8,18 +8,14 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
-    Cluster,
-    Node,
-    read_cluster,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import Target, family_at, with_port
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.source import Source
+from ...module_utils.cluster.workloads import Pod
+from ...module_utils.diagnosis.cause import Cause
+from ...module_utils.kube_proxy.objects.cluster import Cluster, Node, read_cluster
+from ...module_utils.kube_proxy.objects.endpoint_slices import Endpoint
+from ...module_utils.kube_proxy.objects.services import ServicePort
+from ...module_utils.kube_proxy.versions import PROXY_VERSIONS
+from .names import Target, family_at, with_port
+from .source import Source
 
 
 class AskedFrontend(NamedTuple):

@@ -5,26 +5,15 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
-    FAILS,
-    NOT_DELIVERED,
-    UNCERTAIN,
-    UNKNOWN,
-    Cause,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import (
-    FLOATING_IP,
-    HOST_PORT,
-    POD,
-    UNUSED_IP,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import NO_ENDPOINTS, endpoint_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import DIVERTED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.proxy_rules import OTHER_PROXY, REDIRECTED
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import ebpf_dataplanes
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe import describe_endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT
+from ...module_utils.diagnosis.cause import FAILS, NOT_DELIVERED, UNCERTAIN, UNKNOWN, Cause
+from ...module_utils.diagnosis.check import Hop
+from ...module_utils.diagnosis.frontends import FLOATING_IP, HOST_PORT, POD, UNUSED_IP
+from ...module_utils.diagnosis.intent import NO_ENDPOINTS, endpoint_of
+from ...module_utils.diagnosis.judge import DIVERTED
+from ...module_utils.diagnosis.proxy_rules import OTHER_PROXY, REDIRECTED
+from ...module_utils.kube_proxy.other_proxies import ebpf_dataplanes
+from ...module_utils.trace.model.describe import describe_endpoint
+from ...module_utils.trace.model.rules import DNAT
 
 _FIXES = {HOST_PORT: "Check that the CNI has the plugin portmap, and create the pod again",
           FLOATING_IP: "Check that floatingIPs is Enabled in the FelixConfiguration, and that calico-node works there"}

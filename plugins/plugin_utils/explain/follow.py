@@ -7,33 +7,22 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import WORKLOADS
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
-    FAILS,
-    NOT_DIAGNOSED,
-    NOT_MASQUERADED,
-    UNKNOWN,
-    Cause,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.pod_routes import POD_ROUTE
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import NO_ENDPOINTS
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import UNMASQUERADED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.gateways import (
-    Router,
-    assumed_gateway,
-    foreign_gateway,
-    router_of,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.hops import Request, Way, ways_through
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.nodes import open_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path, Problem, Visit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
+from ...module_utils.cluster.workloads import WORKLOADS
+from ...module_utils.diagnosis.cause import FAILS, NOT_DIAGNOSED, NOT_MASQUERADED, UNKNOWN, Cause
+from ...module_utils.diagnosis.checks.pod_routes import POD_ROUTE
+from ...module_utils.diagnosis.intent import NO_ENDPOINTS
+from ...module_utils.diagnosis.judge import UNMASQUERADED
+from ...module_utils.diagnosis.view import NodeView
+from ...module_utils.finding import Finding
+from ...module_utils.kube_proxy.arguments import ProxyParams
+from ...module_utils.netfilter.errors import NetfilterError
+from ...module_utils.node_state.state import NodeState
+from ...module_utils.trace.model.values import network_ranges
+from .gateways import Router, assumed_gateway, foreign_gateway, router_of
+from .hops import Request, Way, ways_through
+from .nodes import open_node
+from .paths import Path, Problem, Visit
+from .question import Question
 
 
 class _Arrival(NamedTuple):

@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.pod_routes import POD_ROUTE
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import OVERLAYS, Route
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, intersect
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ...module_utils.diagnosis.cause import UNKNOWN, Cause
+from ...module_utils.diagnosis.checks.pod_routes import POD_ROUTE
+from ...module_utils.diagnosis.view import NodeView
+from ...module_utils.netfilter.kernel.routes import OVERLAYS, Route
+from ...module_utils.trace.model.ranges import Ranges, intersect
+from ...module_utils.trace.model.routing import UNICAST
+from ...module_utils.trace.model.values import network_ranges
 
 
 class Router(NamedTuple):

@@ -8,55 +8,26 @@ from __future__ import annotations
 from collections.abc import Hashable, Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
-    FAILS,
-    NOT_DIAGNOSED,
-    UNKNOWN,
-    WORKS,
-    Cause,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Hop, Sender
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import (
-    NODE_ITSELF,
-    OTHER_NODES,
-    OUTSIDE,
-    PODS,
-    pod_interfaces,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import hop_causes
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import POD
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import Intent, endpoint_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import conditional, judge
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import REMOTE_POD, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
-    Exchange,
-    connect,
-    sender,
-    with_interfaces,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-    intersect,
-    only,
-    only_interface,
-    single,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
-    CLIENT_PORT,
-    address_number,
-    network_ranges,
-    protocol_number,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.between import Side, causes_between, side_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.direct import misdirected
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.gateways import foreign_gateway
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import with_port
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Visit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import is_in_disabled_pool
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.unchecked import coverage_of, unread_rules
+from ...module_utils.diagnosis.cause import FAILS, NOT_DIAGNOSED, UNKNOWN, WORKS, Cause
+from ...module_utils.diagnosis.check import Hop, Sender
+from ...module_utils.diagnosis.clients import NODE_ITSELF, OTHER_NODES, OUTSIDE, PODS, pod_interfaces
+from ...module_utils.diagnosis.diagnosis import hop_causes
+from ...module_utils.diagnosis.frontends import POD
+from ...module_utils.diagnosis.intent import Intent, endpoint_of
+from ...module_utils.diagnosis.judge import conditional, judge
+from ...module_utils.diagnosis.view import REMOTE_POD, NodeView
+from ...module_utils.trace.evaluate.connection import Exchange, connect, sender, with_interfaces
+from ...module_utils.trace.model.packets import NEW, Branch, Packets
+from ...module_utils.trace.model.ranges import ANY, Ranges, intersect, only, only_interface, single
+from ...module_utils.trace.model.values import CLIENT_PORT, address_number, network_ranges, protocol_number
+from .between import Side, causes_between, side_of
+from .direct import misdirected
+from .gateways import foreign_gateway
+from .names import with_port
+from .paths import Visit
+from .pods import is_in_disabled_pool
+from .question import Question
+from .unchecked import coverage_of, unread_rules
 
 _OPEN_FIELDS = "the source address or an interface"
 

@@ -9,9 +9,9 @@ import re
 from ipaddress import ip_address
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import is_name
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
+from ...module_utils.cluster.fields import is_name
+from ...module_utils.messages import short_repr
+from ...module_utils.netfilter.rules.addresses import parse_address
 
 SERVICE_LABEL = "kubernetes.io/service-name"
 #: The kinds of objects by the prefix that selects them.

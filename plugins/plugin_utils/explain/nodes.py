@@ -10,26 +10,27 @@ from dataclasses import replace
 from typing import Any, NamedTuple
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.backends import PROXY_CHAINS, audit_context
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE_REQUEST, AuditRequest
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import missing_parts
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.diagnosis import node_findings, read_view
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import configured_gates
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import version_with_gates
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import mode_of_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS, options_for
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS, MODES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.addresses import ADDRESSES
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
+
+from ...module_utils.audit.backends import PROXY_CHAINS, audit_context
+from ...module_utils.audit.comparison import Comparison
+from ...module_utils.commands.node_audit import STATE_REQUEST, AuditRequest
+from ...module_utils.diagnosis.all_rules import missing_parts
+from ...module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ...module_utils.diagnosis.diagnosis import node_findings, read_view
+from ...module_utils.diagnosis.view import NodeView
+from ...module_utils.finding import Finding
+from ...module_utils.kube_proxy.arguments import ProxyParams
+from ...module_utils.kube_proxy.detect.cluster import configured_gates
+from ...module_utils.kube_proxy.detect.running import ask_proxy
+from ...module_utils.kube_proxy.gates import version_with_gates
+from ...module_utils.kube_proxy.modes import mode_of_rules
+from ...module_utils.kube_proxy.module import KUBE_NAT_CHAINS, options_for
+from ...module_utils.kube_proxy.options import IPVS, MODES
+from ...module_utils.netfilter.errors import NetfilterError
+from ...module_utils.node_state.parts.addresses import ADDRESSES
+from ...module_utils.node_state.parts.network import NETWORK
+from ...module_utils.node_state.state import NodeState
+from .question import Question
 
 _CHECKED_OPTIONS = ("mode", "backend", "detect_local", "masquerade_all", "nodeport_addresses", "feature_gates")
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, WORKS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import Answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path, Problem, Visit, describe_step
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_template
+from ...module_utils.diagnosis.cause import FAILS, WORKS
+from ..report.page.render import render_template
+from .answer import Answer
+from .paths import Path, Problem, Visit, describe_step
+from .question import Question
 
 _MAX_PATHS = 50
 _UNREACHED = "unreached"

@@ -9,8 +9,8 @@ import math
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Step
+from ...module_utils.diagnosis.cause import WORKS, Cause
+from ...module_utils.trace.model.packets import Step
 
 
 class Problem(NamedTuple):

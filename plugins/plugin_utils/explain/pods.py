@@ -10,12 +10,12 @@ from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import read_cni_objects
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Node
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.fields import ProxyObject
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import canonical, family_at
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.pods import parse_pod
+from ...module_utils.cluster.workloads import Pod
+from ...module_utils.diagnosis.pod_network.objects import read_cni_objects
+from ...module_utils.kube_proxy.objects.cluster import Node
+from ...module_utils.kube_proxy.objects.fields import ProxyObject
+from ..workloads.pods import parse_pod
+from .names import canonical, family_at
 
 
 def objects_of(kind: str, items: Iterable[Any]) -> Iterator[ProxyObject]:

@@ -8,15 +8,15 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from functools import cached_property
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import coverage
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, WORKS
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.probes import model
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import ANSWERED, ARRIVED, LOST, REFUSED, Sizes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.findings import MEASURED_MTU
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.paths import Path
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probes import Probes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
+from ...module_utils.diagnosis import coverage
+from ...module_utils.diagnosis.cause import FAILS, WORKS
+from ...module_utils.finding import BROKEN, Code, Finding
+from ...module_utils.probes import model
+from ...module_utils.probes.model import ANSWERED, ARRIVED, LOST, REFUSED, Sizes
+from ..connect.findings import MEASURED_MTU
+from .paths import Path
+from .probes import Probes
+from .question import Question
 
 ENDPOINT_FAILS = Code(
     "endpoint-fails", BROKEN, "only from `explain` with `nodenet_connect`: a real connection to an endpoint fails, "

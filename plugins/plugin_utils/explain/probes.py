@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import dataclass, field
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.connection_probe import protocol_for
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import POD
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import usable_endpoints
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import (
+from ...module_utils.commands.connection_probe import protocol_for
+from ...module_utils.diagnosis.frontends import POD
+from ...module_utils.diagnosis.intent import usable_endpoints
+from ...module_utils.kube_proxy.objects.endpoint_slices import Endpoint
+from ...module_utils.probes.model import (
     ARRIVED,
     ECHO,
     TCP,
@@ -24,12 +24,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import 
     Sizes,
     Trial,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.addresses import (
-    OwnAddresses,
-    enabled_pools,
-    is_forbidden,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import Question
+from ..connect.addresses import OwnAddresses, enabled_pools, is_forbidden
+from .question import Question
 
 MOST_ENDPOINTS = 20
 #: Runs a request on the node that is being read. Returns the response, or why there is none.

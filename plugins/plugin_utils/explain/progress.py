@@ -10,17 +10,17 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from uuid import UUID, uuid4
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import state_in
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probes import Probes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
+from ...module_utils.commands.node_audit import state_in
+from ...module_utils.diagnosis.cause import NOT_DIAGNOSED, Cause
+from ...module_utils.kube_proxy.arguments import ProxyParams
+from ...module_utils.messages import short_repr
+from ...module_utils.netfilter.errors import NetfilterError
+from ...module_utils.node_state.state import NodeState
+from ..bundles.saves import find_node
+from ..files import write_private
+from ..report.results import results_folder
+from .follow import Follower
+from .probes import Probes
 
 
 @dataclass

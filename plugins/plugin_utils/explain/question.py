@@ -8,28 +8,19 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import is_proxy_config
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import pool_networks
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster, Node
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.addresses import node_at, to_address, to_pod
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.destination import (
-    AskedFrontend,
-    Destination,
-    Lookup,
-    read_newest,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import Names, family_at
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import (
-    node_with_block,
-    node_with_pod_cidr,
-    pod_named,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.services import service_named, to_service
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.source import Source, find_source
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.workloads import AskedWorkloads, asked_workloads
+from ...module_utils.cluster.reduce import is_proxy_config
+from ...module_utils.diagnosis.view import pool_networks
+from ...module_utils.kube_proxy.objects.cluster import Cluster, Node
+from ...module_utils.kube_proxy.objects.endpoint_slices import Endpoint
+from ...module_utils.messages import short_repr
+from ..cluster.reduce import reduce_objects
+from .addresses import node_at, to_address, to_pod
+from .destination import AskedFrontend, Destination, Lookup, read_newest
+from .names import Names, family_at
+from .pods import node_with_block, node_with_pod_cidr, pod_named
+from .services import service_named, to_service
+from .source import Source, find_source
+from .workloads import AskedWorkloads, asked_workloads
 
 _NETWORK_KINDS = ("Node", "IPPool", "BlockAffinity", "BGPConfiguration", "FelixConfiguration")
 

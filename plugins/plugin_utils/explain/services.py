@@ -8,30 +8,18 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import describe_missing, kinds_read
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import (
-    CLUSTER_IP,
-    EXTERNAL_IP,
-    LOAD_BALANCER_IP,
-    NODE_PORT,
-    POD,
-    frontends_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import NO_ENDPOINTS
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.fields import ProxyObject
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV6
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.destination import (
-    AskedFrontend,
-    Destination,
-    Lookup,
-    read_newest,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import SERVICE_LABEL, canonical, family_at
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import objects_of, pods_behind
+from ...module_utils.cluster.kinds import describe_missing, kinds_read
+from ...module_utils.diagnosis.cause import NOT_DIAGNOSED, UNKNOWN, Cause
+from ...module_utils.diagnosis.frontends import CLUSTER_IP, EXTERNAL_IP, LOAD_BALANCER_IP, NODE_PORT, POD, frontends_of
+from ...module_utils.diagnosis.intent import NO_ENDPOINTS
+from ...module_utils.kube_proxy.objects.cluster import Cluster
+from ...module_utils.kube_proxy.objects.fields import ProxyObject
+from ...module_utils.kube_proxy.objects.services import ServicePort
+from ...module_utils.messages import short_repr
+from ...module_utils.netfilter.model import FAMILIES, IPV6
+from .destination import AskedFrontend, Destination, Lookup, read_newest
+from .names import SERVICE_LABEL, canonical, family_at
+from .pods import objects_of, pods_behind
 
 #: The values of the option ``frontend``, in the order in which a source outside the cluster prefers them.
 _OPTIONS = {LOAD_BALANCER_IP: "load_balancer", EXTERNAL_IP: "external_ip", NODE_PORT: "node_port",

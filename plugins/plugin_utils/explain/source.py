@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Node
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import Names, family_at, identifies_host
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import guess_node, pod_at, pod_named
+from ...module_utils.cluster.workloads import Pod
+from ...module_utils.kube_proxy.objects.cluster import Node
+from ...module_utils.messages import short_repr
+from .names import Names, family_at, identifies_host
+from .pods import guess_node, pod_at, pod_named
 
 
 class Source(NamedTuple):

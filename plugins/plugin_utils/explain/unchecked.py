@@ -8,19 +8,19 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import coverage
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_checks import CHECKS
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import NODE_PORT
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import ebpf_dataplanes
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import legacy_advice
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect
+from ...module_utils.diagnosis import coverage
+from ...module_utils.diagnosis.all_checks import CHECKS
+from ...module_utils.diagnosis.cause import NOT_DIAGNOSED, UNKNOWN, Cause
+from ...module_utils.diagnosis.check import Hop
+from ...module_utils.diagnosis.frontends import NODE_PORT
+from ...module_utils.diagnosis.view import NodeView
+from ...module_utils.kube_proxy.other_proxies import ebpf_dataplanes
+from ...module_utils.messages import one_line
+from ...module_utils.netfilter.errors import BackendError, NetfilterError
+from ...module_utils.netfilter.saved.tools import legacy_advice
+from ...module_utils.node_state.from_files import SavedState
+from ...module_utils.node_state.parts.network import NETWORK
+from ...module_utils.trace.model.ranges import intersect
 
 
 def coverage_of(hop: Hop, leaves_cluster: bool) -> dict[str, bool]:

@@ -8,17 +8,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import POD, Workloads
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import usable_endpoints
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.destination import Destination
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.source import Source
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.selection import (
-    PodIndex,
-    usable_ports,
-    why_no_endpoints,
-)
+from ...module_utils.cluster.workloads import POD, Workloads
+from ...module_utils.diagnosis.cause import Cause
+from ...module_utils.diagnosis.intent import usable_endpoints
+from ..workloads.objects import ClusterWorkloads
+from ..workloads.selection import PodIndex, usable_ports, why_no_endpoints
+from .destination import Destination
+from .source import Source
 
 
 class AskedWorkloads(NamedTuple):

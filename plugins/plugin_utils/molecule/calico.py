@@ -16,18 +16,13 @@ from typing import Any
 
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import Checks
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export, Item, family, plain, value
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.network import (
-    CLIENT,
-    GATEWAY,
-    PORT,
-    Network,
-    is_in,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
+
+from ...module_utils.messages import short_repr
+from .checks import Checks
+from .export import Export, Item, family, plain, value
+from .network import CLIENT, GATEWAY, PORT, Network, is_in
+from .nodes import Node
+from .settings import ScenarioError
 
 
 def _objects(given: Any) -> list[Item]:

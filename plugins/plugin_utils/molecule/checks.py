@@ -9,8 +9,8 @@ from collections import defaultdict
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
+from .nodes import Node
+from .settings import Settings
 
 #: Seconds to wait for a reply or a refusal. Machines of CI can be slow.
 _TIMEOUT = 5

@@ -12,10 +12,11 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from ansible.constants import LOCALHOST
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export, value, varied
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node, find_nodes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import DESCRIBING
+
+from .export import Export, value, varied
+from .nodes import Node, find_nodes
+from .settings import Settings
+from .variables import DESCRIBING
 
 #: The number of hosts without the setting max_hosts.
 _FEWEST, _MOST = 2, 6

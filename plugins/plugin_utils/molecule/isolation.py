@@ -18,7 +18,8 @@ from typing import Any
 
 import ansible.constants as C
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import Settings
+
+from .settings import Settings
 
 SHARED = Path(__file__).resolve().parents[3] / "molecule/shared"
 _GROUP = "nodenet_molecule"

@@ -9,16 +9,10 @@ from collections.abc import Iterator, Mapping, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import Check
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import Plan, failure_lines
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.junit import (
-    ERROR,
-    FAILURE,
-    SKIPPED,
-    Case,
-    format_junit,
-)
+from ..report.junit import ERROR, FAILURE, SKIPPED, Case, format_junit
+from .checks import Check
+from .plan import Plan, failure_lines
+from .settings import ScenarioError
 
 FILE_NAME = "nodenet-junit.xml"
 

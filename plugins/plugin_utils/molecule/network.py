@@ -16,8 +16,8 @@ from collections.abc import Iterable, Sequence
 from ipaddress import ip_network
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export, family, value
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node
+from .export import Export, family, value
+from .nodes import Node
 
 #: A Node cannot have this name.
 GATEWAY = "outside_gateway"

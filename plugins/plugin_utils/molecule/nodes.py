@@ -11,10 +11,11 @@ from typing import Any
 
 from ansible.constants import LOCALHOST
 from ansible.module_utils.parsing.convert_bool import boolean
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import is_name
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export, Item, family, plain, value
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, Settings
+
+from ...module_utils.cluster.fields import is_name
+from ...module_utils.messages import short_repr
+from .export import Export, Item, family, plain, value
+from .settings import ScenarioError, Settings
 
 
 @dataclass

@@ -10,15 +10,15 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.calico import CalicoChecks
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import Check, Checks
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.choice import HostChoice, choose_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import Export, Item, name_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.network import Network
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.services import ServiceChecks, choose_services
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, Settings
+from ...module_utils.messages import one_line
+from .calico import CalicoChecks
+from .checks import Check, Checks
+from .choice import HostChoice, choose_hosts
+from .export import Export, Item, name_of
+from .network import Network
+from .nodes import Node
+from .services import ServiceChecks, choose_services
+from .settings import ScenarioError, Settings
 
 _SHOWN = 8
 _FAILURES = {"refused": "a refusal", "dropped": "no answer", "blocked": "a refusal or no answer"}

@@ -17,37 +17,17 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import first_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import Check
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.isolation import (
-    SHARED,
-    environment,
-    isolated_playbook,
-    write_json,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.junit import (
-    variable_cases,
-    verify_cases,
-    write_cases,
-    write_error,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.network import (
-    CLIENT,
-    GATEWAY,
-    GATEWAY_END,
-    NODE_END,
-    port_of,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.plan import Plan, failures, make_plan, summary
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import (
-    ScenarioError,
-    Settings,
-    read_settings,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import InventoryHost, variable_problems
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.junit import FAILURE, Case
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.messages import first_names
+from ..cluster.sources import load_cluster
+from ..report.junit import FAILURE, Case
+from .checks import Check
+from .isolation import SHARED, environment, isolated_playbook, write_json
+from .junit import variable_cases, verify_cases, write_cases, write_error
+from .network import CLIENT, GATEWAY, GATEWAY_END, NODE_END, port_of
+from .plan import Plan, failures, make_plan, summary
+from .settings import ScenarioError, Settings, read_settings
+from .variables import InventoryHost, variable_problems
 
 #: Checks that a container runs at the same time, each in a thread.
 _BATCH = 100

@@ -11,20 +11,12 @@ from collections.abc import Iterator, Sequence
 from typing import Any, NamedTuple
 
 import yaml
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import EXTERNAL_IPS_GATE
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.checks import Checks
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.export import (
-    Endpoint,
-    Export,
-    Item,
-    family,
-    name_of,
-    plain,
-    value,
-    varied,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.network import CLIENT, GATEWAY, Network, is_in
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.nodes import Node
+
+from ...module_utils.kube_proxy.gates import EXTERNAL_IPS_GATE
+from .checks import Checks
+from .export import Endpoint, Export, Item, family, name_of, plain, value, varied
+from .network import CLIENT, GATEWAY, Network, is_in
+from .nodes import Node
 
 #: Limit for the addresses of all stand-ins.
 MAX_ENDPOINTS = 2000

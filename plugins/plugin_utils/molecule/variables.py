@@ -14,9 +14,10 @@ from typing import Any, TypedDict
 from ansible.errors import AnsibleError, AnsibleUndefinedVariable
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.module_utils.common.yaml import yaml_load
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.settings import ScenarioError, Settings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.templating import evaluate
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import misspelled
+
+from ..templating import evaluate
+from ..unknown_variables import misspelled
+from .settings import ScenarioError, Settings
 
 _ROLES = Path(__file__).resolve().parents[3] / "roles"
 #: Variables that find the Node of a host, or order the hosts. They do not decide which rules a host gets.

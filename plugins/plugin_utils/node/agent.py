@@ -8,11 +8,11 @@ from __future__ import annotations
 import tempfile
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import AGENT_OUTDATED
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import AGENT
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive import agent_archive
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
+from ...module_utils.agent.installed_agent import AGENT_OUTDATED
+from ...module_utils.state_dir import AGENT
+from .agent_archive import agent_archive
+from .python import run_on_node
+from .transfer import ensure_on_node, remote_state_dir
 
 
 def send_agent(action: Any, arguments: dict[str, Any]) -> dict[str, str]:

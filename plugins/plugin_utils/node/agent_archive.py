@@ -13,7 +13,7 @@ import os
 import zipfile
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AGENT_FORMATS, AGENT_MANIFEST
+from ...module_utils.stored.formats import AGENT_FORMATS, AGENT_MANIFEST
 
 _SOURCE = os.path.join(os.path.dirname(os.path.abspath(__file__)), os.pardir, os.pardir, "module_utils")
 _PACKAGES = ("ansible_collections", "metal", "nodenet", "plugins")

@@ -12,10 +12,11 @@ from pathlib import Path
 from typing import Any
 
 import ansible.constants as C
-from ansible_collections.metal.nodenet.plugins.module_utils import packed_code
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, pack
-from ansible_collections.metal.nodenet.plugins.modules.node_audit import PACKED_MODULES, SEPARATOR
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import once_per_run
+
+from ...module_utils import packed_code
+from ...module_utils.commands.node_audit import AuditRequest, pack
+from ...modules.node_audit import PACKED_MODULES, SEPARATOR
+from ..files import once_per_run
 
 _FOLDER = Path(__file__).resolve().parents[2] / "module_utils"
 _STRING_OR_COMMENT = r"""(?s)(\"{3}(?:[^\\]|\\.)*?\"{3}|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')|#[^\n]*"""
@@ -43,7 +44,7 @@ def sources_of(names: Iterable[str]) -> dict[str, str]:
                 source = (_FOLDER / path).read_text(encoding="utf-8")
                 statements = list(_statements(ast.parse(source)))
                 sources[path] = _without_comments(source, statements)
-                waiting |= {name.rpartition(".")[0], *_imports(statements)} - seen
+                waiting |= {name.rpartition(".")[0], *_imports(path, statements)} - seen
     return sources
 
 
@@ -55,17 +56,15 @@ def _statements(node: ast.AST) -> Iterator[ast.AST]:
             yield from _statements(child)
 
 
-def _imports(statements: Iterable[ast.AST]) -> Iterator[str]:
-    """Yield the imported names below ``module_utils``. Some are no modules, but their attributes."""
+def _imports(path: str, statements: Iterable[ast.AST]) -> Iterator[str]:
+    """Yield the names below ``module_utils`` that a file imports. Some are no modules, but their attributes."""
     for statement in statements:
-        if isinstance(statement, ast.Import):
-            names = [alias.name for alias in statement.names]
-        elif isinstance(statement, ast.ImportFrom):
-            names = [f"{statement.module}", *(f"{statement.module}.{alias.name}" for alias in statement.names)]
-        else:
-            continue
-        prefix = f"{packed_code.PACKAGE}."
-        yield from (name.removeprefix(prefix) for name in names if name.startswith(prefix))
+        if isinstance(statement, ast.ImportFrom) and statement.level:
+            parts = path.split("/")[:-statement.level]
+            if statement.module:
+                parts.append(statement.module)
+            yield from (".".join([*parts, alias.name]) for alias in statement.names)
+            yield ".".join(parts)
 
 
 def _without_comments(source: str, statements: Iterable[ast.AST]) -> str:

@@ -9,13 +9,9 @@ from collections.abc import Mapping
 from typing import Any
 
 from ansible.errors import AnsibleError
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.interpreters import (
-    NEEDED,
-    Interpreters,
-    read_interpreters,
-    search_command,
-)
+
+from ...module_utils.commands.module_exit import WARNINGS
+from .interpreters import NEEDED, Interpreters, read_interpreters, search_command
 
 #: The key of a result with the path of the newer Python, if the module has needed one.
 NEWER_PYTHON = "nodenet_newer_python"

@@ -10,9 +10,10 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import WARNINGS
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.option_variables import replacing_options
+
+from ...module_utils.commands.module_exit import WARNINGS
+from ...module_utils.messages import printable
+from ..option_variables import replacing_options
 
 
 def checked_arguments(arguments: Mapping[str, Any], spec: dict[str, Any], prefix: str) -> dict[str, Any]:

@@ -19,10 +19,11 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable, short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.host_notes import HostNotes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.processes import end_shared_ssh, kill_commands
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+
+from ...module_utils.messages import printable, short_repr
+from ..host_notes import HostNotes
+from ..settings import Variables
+from .processes import end_shared_ssh, kill_commands
 
 VARIABLE = "nodenet_node_timeout"
 #: The default in seconds, and the number of services that add one second to it.

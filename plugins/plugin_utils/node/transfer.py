@@ -8,8 +8,9 @@ from __future__ import annotations
 from typing import Any
 
 from ansible.errors import AnsibleActionFail
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import DEFAULT_PATH, StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+
+from ...module_utils.state_dir import DEFAULT_PATH, StateDir
+from ...module_utils.stored.format import StateError
 
 
 def remote_state_dir(arguments: dict[str, Any]) -> StateDir:

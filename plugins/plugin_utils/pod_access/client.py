@@ -15,9 +15,10 @@ from typing import Any, NamedTuple
 
 import ansible.constants as C
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.background import start_process
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import PodError, Settings
+
+from ...module_utils.messages import printable
+from ..background import start_process
+from .model import PodError, Settings
 
 #: The methods of ``Pods``.
 START, RUN, DELETE = "start", "run", "delete"

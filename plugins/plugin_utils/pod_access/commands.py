@@ -14,10 +14,10 @@ import threading
 from contextlib import ExitStack, closing, suppress
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import KubeTransport
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import CONTAINER
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import Output
+from ...module_utils.cluster.api_client import ApiError
+from ..cluster.transport import KubeTransport
+from .manifests import CONTAINER
+from .model import Output
 
 #: The first byte of each message is one of these channels.
 _PROTOCOL = "v4.channel.k8s.io"

@@ -17,11 +17,13 @@ from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.plugins.connection import ConnectionBase
 from ansible.plugins.loader import get_shell_plugin
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import limit_connection
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.client import RUN, START, ask, start_keeper
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import Output, PodError, Target
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import (
+
+from ...module_utils.messages import printable
+from ..node.time_limit import limit_connection
+from ..settings import Variables
+from .client import RUN, START, ask, start_keeper
+from .model import Output, PodError, Target
+from .variables import (
     ACCESS,
     NOT_THROUGH_PODS,
     READS_THROUGH_PODS,
@@ -31,7 +33,6 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables
     target_of,
     wants_pod,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
 
 
 class PodConnection(ConnectionBase):

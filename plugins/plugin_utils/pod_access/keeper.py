@@ -17,11 +17,11 @@ import threading
 from contextlib import ExitStack, suppress
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.client import DELETE, RUN, Job
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import PodError, Refusal
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.pods import Pods
+from ...module_utils.cluster.file import ClusterFileError
+from ..cluster.transport import connected
+from .client import DELETE, RUN, Job
+from .model import PodError, Refusal
+from .pods import Pods
 
 #: Seconds between two checks whether Ansible still runs.
 _PAUSE = 0.2

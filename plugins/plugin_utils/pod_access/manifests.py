@@ -9,7 +9,7 @@ import re
 from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import Settings
+from .model import Settings
 
 #: Its value is the id of the run.
 LABEL = "nodenet.metal/run"

@@ -14,22 +14,16 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Pager, Resource
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, list_resource
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import AlreadyExists, KubeTransport
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.commands import run_command
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import Manifests
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import (
-    Output,
-    PodError,
-    Refusal,
-    Settings,
-    Target,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.refusals import check_rights, explain_refusal
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.states import Node, Nodes, PodState
+from ...module_utils.cluster.api_client import ApiError
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.cluster.listing import RESOURCES, Pager, Resource
+from ..cluster.api import Forbidden, list_resource
+from ..cluster.transport import AlreadyExists, KubeTransport
+from .commands import run_command
+from .manifests import Manifests
+from .model import Output, PodError, Refusal, Settings, Target
+from .refusals import check_rights, explain_refusal
+from .states import Node, Nodes, PodState
 
 #: The API creates one pod in each request. So many are sent at the same time.
 _THREADS = 8

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from contextlib import suppress
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import KubeTransport
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import Manifests
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import Refusal
+from ...module_utils.cluster.api_client import ApiError
+from ..cluster.transport import KubeTransport
+from .manifests import Manifests
+from .model import Refusal
 
 #: Verb and resource. A WebSocket needs get, and since Kubernetes 1.35 also create.
 RIGHTS = (("create", "pods"), ("list", "pods"), ("deletecollection", "pods"), ("get", "pods/exec"),

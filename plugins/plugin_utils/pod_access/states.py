@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import CONTAINER
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import PodError, Target
+from ...module_utils.messages import one_line
+from .manifests import CONTAINER
+from .model import PodError, Target
 
 _PULL_FAILURES = ("ErrImagePull", "ImagePullBackOff", "ErrImageNeverPull", "InvalidImageName", "RegistryUnavailable",
                   "ImageInspectError", "SignatureValidationFailed")

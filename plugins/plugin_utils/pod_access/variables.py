@@ -12,11 +12,13 @@ from typing import Any
 
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_node_name
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import Settings, Target
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+
+from ...module_utils.messages import short_repr
+from ...modules.cluster_snapshot import DOCUMENTATION
+from ..arguments import documented_arguments
+from ..kubespray import kubespray_node_name
+from ..settings import Variables
+from .model import Settings, Target
 
 ACCESS = "nodenet_access"
 INVENTORY, POD = "inventory", "pod"
@@ -85,8 +87,6 @@ def settings_of(variables: Variables) -> Settings:
 
 def api_of(variables: Variables) -> dict[str, Any]:
     """Return the option ``api`` of ``cluster_snapshot``: that of the play's source, or else that of the inventory."""
-    # Only one task of a play needs this module.
-    from ansible_collections.metal.nodenet.plugins.modules.cluster_snapshot import DOCUMENTATION
 
     for source in map(variables.get, ("fleet_source", "nodenet_inventory_cluster")):
         if source and source.get("api") is not None:

@@ -9,24 +9,15 @@ from collections.abc import Collection, Sequence
 from fnmatch import fnmatchcase
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import NOTHING_COMPARED
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
-    BROKEN,
-    DIFFERS,
-    ERROR,
-    FAILED,
-    NOT_COMPARED,
-    VERDICTS,
-    Finding,
-    cause_key,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.checks import nearest_names
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, ReportError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import SUSPICIOUS_INPUT
+from ...module_utils.audit.drift import NOTHING_COMPARED
+from ...module_utils.finding import BROKEN, DIFFERS, ERROR, FAILED, NOT_COMPARED, VERDICTS, Finding, cause_key
+from ...module_utils.kube_proxy.checks import nearest_names
+from ...module_utils.messages import short_repr
+from ..all_codes import audit_codes
+from .audit import Audit
+from .fleet import Fleet, ReportError
+from .host_ranges import compact_hosts
+from .results import SUSPICIOUS_INPUT
 
 #: The value of ``fail_on`` that concerns plans.
 CHANGES = "changes"

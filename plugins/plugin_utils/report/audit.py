@@ -12,11 +12,11 @@ from datetime import datetime
 from pathlib import Path
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import CALICO_NOT_FOUND
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RUN_FAILED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE, Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
+from ...module_utils.agent.last_applied import MODULE_ORDER
+from ...module_utils.audit.comparison import CALICO_NOT_FOUND
+from ...module_utils.audit.drift import RUN_FAILED
+from ...module_utils.diagnosis.summary import NODE, Summary
+from ...module_utils.finding import (
     BROKEN,
     DIFFERS,
     DRIFT,
@@ -33,13 +33,13 @@ from ansible_collections.metal.nodenet.plugins.module_utils.finding import (
     merge_subjects,
     verdict_of,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.all_checks import findings_across
-from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.alike import Rewrite, merge_alike
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ModuleResult, read_host
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NO_RESULT
+from ...module_utils.messages import printable
+from ..across.all_checks import findings_across
+from ..all_codes import audit_codes
+from .alike import Rewrite, merge_alike
+from .fleet import ModuleResult, read_host
+from .host_ranges import compact_hosts
+from .results import NO_RESULT
 
 #: In this order, so that the problems are next to the summary at the end of the output.
 _VERDICTS = {OK: "ok", NOT_COMPARED: "not compared", DIFFERS: "differ", BROKEN: "broken", FAILED: "failed"}

@@ -11,21 +11,15 @@ from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import pack, unpack
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import FAILED, NOT_COMPARED, OK, Finding, cause_key
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.all_checks import findings_across
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import (
-    Audit,
-    Verdict,
-    format_summary,
-    in_order,
-    with_findings,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.matrix import matrix_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NO_RESULT
+from ...module_utils.commands.node_audit import pack, unpack
+from ...module_utils.diagnosis.summary import Summary
+from ...module_utils.finding import FAILED, NOT_COMPARED, OK, Finding, cause_key
+from ...module_utils.stored.format import StateError
+from ...module_utils.stored.formats import AUDIT_REPORT
+from ..across.all_checks import findings_across
+from .audit import Audit, Verdict, format_summary, in_order, with_findings
+from .matrix import matrix_of
+from .results import NO_RESULT
 
 
 class _Report(NamedTuple):

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, finding_line, format_summary
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import warnings_section
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.markdown import as_text, bullets, section, table
+from ...module_utils.finding import BROKEN, NOTE
+from .audit import Audit, finding_line, format_summary
+from .formats import warnings_section
+from .host_ranges import compact_hosts
+from .markdown import as_text, bullets, section, table
 
 
 def format_audit_markdown(audit: Audit, about: Mapping[str, str], notes: Sequence[str]) -> str:

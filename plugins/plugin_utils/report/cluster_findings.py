@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import NO_ENDPOINTS
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.check import Summaries
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, with_findings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import stored_report
+from ...module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ...module_utils.diagnosis.intent import NO_ENDPOINTS
+from ..across.check import Summaries
+from ..workloads.store import stored_report
+from .audit import Audit, with_findings
 
 
 def with_cluster_findings(audit: Audit, snapshot: Mapping[str, Any]) -> Audit:

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_options
+from ...module_utils.messages import printable
+from ...module_utils.trace.compare.traffic import unfinished_of
+from .formats import format_options
 
 
 def with_explained_diff(result: dict[str, Any]) -> dict[str, Any]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from pathlib import Path
 
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT, PLAN
+from ...module_utils.stored.formats import AUDIT_REPORT, PLAN
 
 #: The names of the reports. Their files add a suffix.
 VERIFY_REPORT, PLAN_REPORT, READINESS_REPORT = "verify", "plan", "nftables_readiness"

@@ -10,11 +10,11 @@ from collections.abc import Collection, Iterable, Mapping
 from itertools import groupby
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry, Section
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import subject_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN
+from ...module_utils.kube_proxy.review.outline import Change
+from ...module_utils.messages import printable
+from ...module_utils.netfilter.diff_entry import DiffEntry, Section
+from ...module_utils.trace.compare.traffic import subject_of
+from .traffic import PLAN
 
 
 def review_diff(changes: Collection[Change], limit: int) -> list[DiffEntry]:

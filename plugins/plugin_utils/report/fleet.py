@@ -14,32 +14,22 @@ from itertools import zip_longest
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import SUMMARY, Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Change
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, Names
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import unfinished_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.losses import shown_losses
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import change_keys, stored_review
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.endpoints import (
-    harmful_effects,
-    review_counts,
-    review_diff,
-    review_traffic,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import NODE_UNREACHABLE, error_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import (
-    Traffic,
-    View,
-    add_traffic,
-    read_traffic,
-)
+from ...module_utils.agent.last_applied import MODULE_ORDER
+from ...module_utils.audit.drift import findings_of
+from ...module_utils.diagnosis.summary import SUMMARY, Summary
+from ...module_utils.finding import UNKNOWN, Finding
+from ...module_utils.kube_proxy.review.outline import Change
+from ...module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
+from ...module_utils.reconcile.dataplane import PlanSummary
+from ...module_utils.reconcile.differences import Differences, Names
+from ...module_utils.reconcile.result import RunResult
+from ...module_utils.trace.compare.traffic import unfinished_of
+from ..change.losses import shown_losses
+from ..change.review import change_keys, stored_review
+from ..change.values import first_of
+from .endpoints import harmful_effects, review_counts, review_diff, review_traffic
+from .results import NODE_UNREACHABLE, error_of
+from .traffic import Traffic, View, add_traffic, read_traffic
 
 
 class ReportError(Exception):

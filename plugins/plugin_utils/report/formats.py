@@ -9,19 +9,13 @@ import difflib
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group, ModuleResult
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.markdown import (
-    as_text,
-    bullets,
-    code_block,
-    section,
-    table,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN, describe_effects, harmful_lines
+from ...module_utils.messages import printable
+from ...module_utils.netfilter.diff_entry import DiffEntry
+from ..change.values import first_of
+from .fleet import Fleet, Group, ModuleResult
+from .host_ranges import compact_hosts
+from .markdown import as_text, bullets, code_block, section, table
+from .traffic import PLAN, describe_effects, harmful_lines
 
 _HEADER = ("nodes", "module", "changes")
 _SIGNS = {"+": "added", "~": "changed", "-": "removed"}

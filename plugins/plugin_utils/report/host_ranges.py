@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterable
 from itertools import groupby
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ...module_utils.messages import printable
 
 _match_numbered = re.compile(r"(.*?)([0-9]+)([^0-9]*)").fullmatch
 

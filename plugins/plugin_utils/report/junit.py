@@ -10,14 +10,14 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 from xml.etree import ElementTree
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import FAILED, INFO, NOT_COMPARED, OK, VERDICTS
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import CHANGES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, finding_line
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_changes, format_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.readiness import Readiness, entry_lines
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN, harmful_lines
+from ...module_utils.finding import FAILED, INFO, NOT_COMPARED, OK, VERDICTS
+from ...module_utils.messages import printable
+from .acceptance import CHANGES
+from .audit import Audit, finding_line
+from .fleet import Fleet
+from .formats import format_changes, format_options
+from .readiness import Readiness, entry_lines
+from .traffic import PLAN, harmful_lines
 
 #: The elements that say why a case has not passed. The first two are for nodes that fail the playbook.
 ERROR, FAILURE, SKIPPED = "error", "failure", "skipped"

@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ...module_utils.messages import printable
 
 _markup = re.compile(r"""
     [\\`*<|$@\#] | &\S | \S~ | (?<![^\W_])_ | _(?![^\W_])    # emphasis, code, HTML, cells, formulas, mentions

@@ -10,12 +10,12 @@ from collections.abc import Iterator, Mapping, Sequence
 from itertools import zip_longest
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.mtu import LARGE_PACKETS_LOST
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.expectations import Expectations
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.measurement import (
+from ...module_utils.diagnosis.summary import NODE
+from ...module_utils.finding import BROKEN
+from ...module_utils.netfilter.model import IPV6
+from ..across.mtu import LARGE_PACKETS_LOST
+from ..connect.expectations import Expectations
+from ..connect.measurement import (
     DENIED,
     ERRORS,
     FAILS,
@@ -27,7 +27,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.measurement 
     Measurement,
     measurements_in,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit
+from .audit import Audit
 
 #: More columns do not fit on a screen.
 MOST_NODES = 10

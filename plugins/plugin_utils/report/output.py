@@ -11,7 +11,8 @@ from contextlib import suppress
 
 from ansible import constants as C
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+
+from ...module_utils.messages import printable
 
 #: The key of a task's result under which ``playbooks/callback_plugins/nodenet_report.py`` finds the report.
 REPORT = "_nodenet_report"

@@ -10,10 +10,10 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
-from ansible_collections.metal.nodenet.plugins.plugin_utils.host_notes import HostNotes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables, audited_modules
+from ..files import write_private
+from ..host_notes import HostNotes
+from ..settings import Variables, audited_modules
+from .results import results_folder
 
 #: The hosts whose results are complete.
 FINISHED = HostNotes("finished")

@@ -12,16 +12,16 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import without_markers
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_document
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.stored import version_1
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT, PLAN
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.version_3 import as_version_3
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.version_4 import as_version_4
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import sha256_of, write_private
+from ...module_utils.cluster.kinds import without_markers
+from ...module_utils.cluster.reduce import compress_document
+from ...module_utils.messages import short_repr
+from ...module_utils.stored import version_1
+from ...module_utils.stored.format import StateError
+from ...module_utils.stored.formats import CLUSTER_SNAPSHOT, PLAN
+from ..cluster.file import load_items
+from ..cluster.version_3 import as_version_3
+from ..cluster.version_4 import as_version_4
+from ..files import sha256_of, write_private
 
 #: The parts of ``review``, which only a plan for current endpoints has.
 _REVIEW = {"objects": dict, "target_ports": dict, "modules": list, "hosts": dict, "changes": dict}

@@ -10,11 +10,11 @@ from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.values import first_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import wrap
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
+from ..change.values import first_of
+from .audit import wrap
+from .fleet import ReportError
+from .host_ranges import compact_hosts
+from .results import error_of
 
 _MODULE = "nftables_readiness"
 _INDENT = "  "

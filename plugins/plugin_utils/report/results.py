@@ -14,10 +14,11 @@ from typing import Any
 
 import ansible.constants as C
 from ansible.errors import AnsibleActionFail
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import SUMMARY
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import ERROR, NOTE, Code
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DIFF_INDEX
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
+
+from ...module_utils.diagnosis.summary import SUMMARY
+from ...module_utils.finding import ERROR, NOTE, Code
+from ...module_utils.netfilter.diff_entry import DIFF_INDEX
+from ..files import write_private
 
 #: The first word of the message about a failed connection.
 UNREACHABLE = "unreachable"

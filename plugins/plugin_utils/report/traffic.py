@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import subject_of, unfinished_of
+from ...module_utils.trace.compare.traffic import subject_of, unfinished_of
 
 #: Number of services that a line of a table names.
 _MAX_NAMES = 6

@@ -13,9 +13,10 @@ from urllib.parse import urlsplit
 from ansible.errors import AnsibleError
 from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.parsing.convert_bool import boolean
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import probe_steps
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+
+from ..change.probes import probe_steps
+from ..settings import Variables
+from .host_ranges import compact_hosts
 
 #: Returns a variable of a host; None if it is not set. Raises ``AnsibleError``.
 Value = Callable[[str], Any]

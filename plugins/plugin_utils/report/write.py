@@ -18,75 +18,38 @@ from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.release import __version__ as ansible_version
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import format_age
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Summary
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, UNKNOWN
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import AUDIT_REPORT, PLAN
-from ansible_collections.metal.nodenet.plugins.modules.plan_report import DOCUMENTATION
-from ansible_collections.metal.nodenet.plugins.plugin_utils.arguments import documented_arguments
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.objects import fixed_part
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import find_files
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.findings import with_measurements
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.store import SurveyFiles
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.survey import not_measured
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import write_private
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import (
-    audit_fails_on,
-    failure_message,
-    plan_fails_on,
-    plan_failure_message,
-    without_ignored,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, format_audit, read_audit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import (
-    audit_data,
-    merge_audits,
-    slice_stats,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_markdown import format_audit_markdown
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.cluster_findings import with_cluster_findings
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.earlier_files import (
-    PLAN_REPORT,
-    READINESS_REPORT,
-    VERIFY_REPORT,
-    remove_report,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import (
-    Fleet,
-    ReportError,
-    read_fleet,
-    read_groups,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import (
-    format_markdown,
-    format_movement,
-    format_summary,
-    format_table,
-    group_data,
-    plan_data,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.junit import (
-    Case,
-    audit_cases,
-    error_cases,
-    format_junit,
-    plan_cases,
-    readiness_cases,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import print_report
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import Page, audit_page, plan_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.pending import FINISHED, read_pending
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.plan_file import write_plan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.readiness import (
-    Readiness,
-    format_readiness,
-    read_readiness,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
+
+from ...module_utils.audit.drift import format_age
+from ...module_utils.diagnosis.summary import Summary
+from ...module_utils.finding import BROKEN, UNKNOWN
+from ...module_utils.stored.format import StateError
+from ...module_utils.stored.formats import AUDIT_REPORT, PLAN
+from ...modules.plan_report import DOCUMENTATION
+from ..arguments import documented_arguments
+from ..change.objects import fixed_part
+from ..cluster.file import load_items
+from ..cluster.sources import find_files
+from ..connect.findings import with_measurements
+from ..connect.store import SurveyFiles
+from ..connect.survey import not_measured
+from ..files import write_private
+from .acceptance import audit_fails_on, failure_message, plan_fails_on, plan_failure_message, without_ignored
+from .audit import Audit, format_audit, read_audit
+from .audit_file import audit_data, merge_audits, slice_stats
+from .audit_markdown import format_audit_markdown
+from .cluster_findings import with_cluster_findings
+from .earlier_files import PLAN_REPORT, READINESS_REPORT, VERIFY_REPORT, remove_report
+from .fleet import Fleet, ReportError, read_fleet, read_groups
+from .formats import format_markdown, format_movement, format_summary, format_table, group_data, plan_data
+from .host_ranges import compact_hosts
+from .junit import Case, audit_cases, error_cases, format_junit, plan_cases, readiness_cases
+from .output import print_report
+from .page.content import Page, audit_page, plan_page
+from .page.render import render_page
+from .pending import FINISHED, read_pending
+from .plan_file import write_plan
+from .readiness import Readiness, format_readiness, read_readiness
+from .results import results_folder
 
 #: The options of ``plan_report``.
 ARGUMENTS = documented_arguments(DOCUMENTATION)

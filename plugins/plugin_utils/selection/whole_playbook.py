@@ -20,13 +20,8 @@ from ansible.executor.playbook_executor import PlaybookExecutor
 from ansible.playbook.block import Block
 from ansible.playbook.task_include import TaskInclude
 from ansible.template import Templar
-from ansible_collections.metal.nodenet.plugins.plugin_utils.selection.tags import (
-    ALWAYS,
-    COLLECTION,
-    TaggedTask,
-    TagOptions,
-    reached_tasks,
-)
+
+from .tags import ALWAYS, COLLECTION, TaggedTask, TagOptions, reached_tasks
 
 _PLAYBOOKS = COLLECTION / "playbooks"
 #: Action plugins of these playbooks do the work of roles. To ignore --skip-tags would do what the user has excluded.

@@ -10,14 +10,14 @@ from collections.abc import Mapping
 from contextlib import closing
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.calico_groups import CalicoGroups
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import Pager, Resource
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import Forbidden, NotServed, list_resource
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import reduce_workload
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import read_marker
+from ...module_utils.cluster.calico_groups import CalicoGroups
+from ...module_utils.cluster.file import ClusterFileError
+from ...module_utils.cluster.listing import Pager, Resource
+from ..cluster.api import Forbidden, NotServed, list_resource
+from ..cluster.time_limit import TimeLimit
+from ..cluster.transport import connected
+from .fields import reduce_workload
+from .objects import read_marker
 
 
 def read_workloads(api: Mapping[str, Any], resources: Mapping[str, Resource], notes: list[str],

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Resource, calico_resource
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import keep_fields
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
+from ...module_utils.cluster.kept_fields import KEPT_FIELDS
+from ...module_utils.cluster.listing import RESOURCES, Resource, calico_resource
+from ...module_utils.cluster.reduce import keep_fields
+from ...module_utils.cluster.workloads import (
     CALICO_POLICY,
     GLOBAL_POLICY,
     HOST_ENDPOINT,

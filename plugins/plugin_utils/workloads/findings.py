@@ -8,17 +8,11 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import POD
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code, Finding, cause_key
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.selection import (
-    UNKNOWN_TARGET_PORT,
-    PodIndex,
-    has_port,
-    usable_ports,
-    why_no_endpoints,
-)
+from ...module_utils.cluster.workloads import POD
+from ...module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ...module_utils.finding import NOTE, Code, Finding, cause_key
+from .objects import ClusterWorkloads
+from .selection import UNKNOWN_TARGET_PORT, PodIndex, has_port, usable_ports, why_no_endpoints
 
 #: For each code and severity. The other services share one finding without details.
 _MAX_CAUSES = 10

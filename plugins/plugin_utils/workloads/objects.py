@@ -10,9 +10,9 @@ from datetime import datetime, timezone
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import KubernetesObject, ObjectError
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import MARKER_KIND
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
+from ...module_utils.cluster.fields import KubernetesObject, ObjectError
+from ...module_utils.cluster.kept_fields import MARKER_KIND
+from ...module_utils.cluster.workloads import (
     CALICO_POLICY,
     GLOBAL_POLICY,
     HOST_ENDPOINT,
@@ -23,8 +23,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     Policy,
     Workloads,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import WORKLOAD_RESOURCES, kind_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.pods import labels_of, parse_pod, time_of
+from .fields import WORKLOAD_RESOURCES, kind_of
+from .pods import labels_of, parse_pod, time_of
 
 
 class TargetPort(NamedTuple):

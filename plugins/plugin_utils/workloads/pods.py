@@ -10,15 +10,10 @@ from datetime import datetime
 from ipaddress import ip_address
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import KubernetesObject
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
-    POD,
-    SETTLING_SECONDS,
-    ContainerPort,
-    Pod,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import is_access_pod
+from ...module_utils.cluster.fields import KubernetesObject
+from ...module_utils.cluster.workloads import POD, SETTLING_SECONDS, ContainerPort, Pod
+from ...module_utils.messages import one_line
+from ..pod_access.manifests import is_access_pod
 
 
 def parse_pod(item: Mapping[str, Any], read_at: float) -> Pod | None:

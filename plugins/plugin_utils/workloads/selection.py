@@ -12,12 +12,12 @@ from contextlib import suppress
 from itertools import islice
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import SERVICE_LABEL
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE, Code
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import Selection, TargetPort
+from ...module_utils.cluster.kept_fields import SERVICE_LABEL
+from ...module_utils.cluster.workloads import Pod
+from ...module_utils.diagnosis.cause import Cause
+from ...module_utils.finding import BROKEN, NOTE, Code
+from ...module_utils.messages import one_line
+from .objects import Selection, TargetPort
 
 NO_MATCHING_PODS = Code(
     "no-matching-pods", NOTE, "the selector of a Service matches no pod. That is normal if it is scaled to zero",

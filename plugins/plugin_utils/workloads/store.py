@@ -14,11 +14,11 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import MARKER_KIND
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Workloads
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import kind_of, reduce_workload
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.findings import ClusterReport, cluster_report
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads
+from ...module_utils.cluster.kept_fields import MARKER_KIND
+from ...module_utils.cluster.workloads import Workloads
+from .fields import kind_of, reduce_workload
+from .findings import ClusterReport, cluster_report
+from .objects import ClusterWorkloads
 
 _OBJECTS, _REPORT = "objects", "report"
 

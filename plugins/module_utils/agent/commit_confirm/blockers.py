@@ -13,15 +13,10 @@ import time
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import Purpose, holder_name, purpose_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process_tree import (
-    Process,
-    kill_tree,
-    processes,
-    tree,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_limit import idle_seconds
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import LOCK, StateDir
+from ...netfilter.kernel.process_tree import Process, kill_tree, processes, tree
+from ...netfilter.kernel.tool_limit import idle_seconds
+from ...state_dir import LOCK, StateDir
+from ..lock import Purpose, holder_name, purpose_of
 
 #: Seconds between two looks at the holder.
 _LOOK_SECONDS = 1.0

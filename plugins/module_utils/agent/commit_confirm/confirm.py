@@ -8,11 +8,11 @@ This is separate from ``rollback.py`` because every module loads it: a run first
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, history, timer
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import ArmedGuard
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ...state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
+from ...stored.format import StateError
+from .. import last_applied
+from . import guard, history, timer
+from .guard import ArmedGuard
 
 
 def confirm(state_dir: StateDir, armed: ArmedGuard) -> None:

@@ -10,12 +10,12 @@ import shlex
 import time
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import agent_path
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import Purpose, declare
-from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import FOLLOW_STATUS, read_runtime_file
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ...runtime_files import FOLLOW_STATUS, read_runtime_file
+from ...state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
+from ...stored.format import StateError
+from ..installed_agent import agent_path
+from ..last_applied import MODULE_ORDER
+from ..lock import Purpose, declare
 
 #: Exists while a guard is armed.
 ARMED = (GUARD, "armed.json")

@@ -8,9 +8,9 @@ from __future__ import annotations
 import os
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import GUARD, PREVIOUS, StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ...state_dir import GUARD, PREVIOUS, StateDir
+from ...stored.format import StateError
+from . import guard
 
 HISTORY = (GUARD, "history.json")
 

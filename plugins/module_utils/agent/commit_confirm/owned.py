@@ -12,29 +12,15 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names as felix_names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import split_id
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import FIREWALL, MARK_DROP
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import has_kubelet_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    AtomicGroups,
-    Chain,
-    CurrentSet,
-    DesiredTable,
-    SharedChain,
-    Table,
-    Tables,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import SetChange
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import (
-    EMPTY_TABLE,
-    ChainWrite,
-    FamilyPlan,
-    ForeignChainEdit,
-    TablePlan,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ...felix import names as felix_names
+from ...felix.iptables.rules import split_id
+from ...kube_proxy.iptables.chain_names import FIREWALL, MARK_DROP
+from ...kube_proxy.iptables.ownership import has_kubelet_chains
+from ...netfilter.model import AtomicGroups, Chain, CurrentSet, DesiredTable, SharedChain, Table, Tables
+from ...netfilter.plan.sets import SetChange
+from ...netfilter.plan.tables import EMPTY_TABLE, ChainWrite, FamilyPlan, ForeignChainEdit, TablePlan
+from ...netfilter.rules.text import target_of
+from ..modules import MODULES
 
 #: All tables in which modules have chains.
 TABLES = tuple(dict.fromkeys(table for entry in MODULES.values() for table in entry.tables))

@@ -9,29 +9,21 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import stale_flows_between
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, SharedChain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table, table_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    EMPTY_TABLE,
-    NFT_FAMILIES,
-    NftChain,
-    NftTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.owned_part import (
-    owned_part,
-    part_to_restore,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import PartPlan, plan_part
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import table_diff
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.apply import SharedTableTool
+from ...felix import names
+from ...felix.floating_ips.chains import stale_flows_between
+from ...netfilter.diff_entry import DiffEntry
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.model import FAMILIES, SharedChain
+from ...netfilter.nftables.listing import parse_table, table_text
+from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftChain, NftTable
+from ...netfilter.nftables.owned_part import owned_part, part_to_restore
+from ...netfilter.nftables.part import DesiredPart
+from ...netfilter.nftables.part_plan import PartPlan, plan_part
+from ...netfilter.nftables.summary import table_diff
+from ...node_state.state import NodeState
+from ...reconcile.shared_table.apply import SharedTableTool
+from ..modules import MODULES
 
 #: The modules that own a part.
 PART_OWNERS = {name: module.absent_part for name, module in MODULES.items() if module.absent_part}

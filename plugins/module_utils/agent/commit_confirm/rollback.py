@@ -21,35 +21,21 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import (  # pylint: disable=W0611
-    last_applied,
-    proxy_imports,  # noqa: F401
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard, history, timer
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.blockers import Blockers
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import (
-    finish_confirmation,
-    remove_guard_files,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import ArmedGuard
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.snapshot import (
-    read_snapshot,
-    take_snapshot,
-    write_snapshot,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.steps import (
-    Step,
-    carry_out,
-    plan_steps,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import Purpose, declare, locked
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import tool_limit
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_to_completion
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel import tool_limit
+from ...netfilter.kernel.process import run_to_completion
+from ...node_state.from_kernel import KernelState
+from ...state_dir import APPLIED, StateDir
+from ...stored.format import NewerFormatError, StateError
+from .. import last_applied
+from ..last_applied import Configuration
+from ..lock import Purpose, declare, locked
+from . import guard, history, timer
+from .blockers import Blockers
+from .confirm import finish_confirmation, remove_guard_files
+from .guard import ArmedGuard
+from .snapshot import read_snapshot, take_snapshot, write_snapshot
+from .steps import Step, carry_out, plan_steps
 
 Log = Callable[[str], None]
 _Result = TypeVar("_Result")

@@ -8,28 +8,19 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.owned import TABLES, OwnedState
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.parts import read_parts
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.tables import read_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
-    AUTO,
-    CurrentRules,
-    IptablesTools,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    FAMILIES,
-    CurrentSet,
-    Table,
-    Tables,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_APPLIED
+from ...netfilter.errors import BackendError
+from ...netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools
+from ...netfilter.model import FAMILIES, CurrentSet, Table, Tables
+from ...node_state.from_kernel import KernelState
+from ...node_state.state import NodeState
+from ...state_dir import StateDir
+from ...stored.format import StateError
+from ...stored.formats import LAST_APPLIED
+from .. import last_applied
+from ..last_applied import Configuration
+from .owned import TABLES, OwnedState
+from .parts import read_parts
+from .tables import read_tables
 
 
 class FamilySnapshot(NamedTuple):

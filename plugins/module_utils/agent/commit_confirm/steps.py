@@ -8,61 +8,29 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple, Union
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.owned import TABLES, OwnedState
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.parts import (
-    PART_OWNERS,
-    PartStep,
-    floating_ip_rules,
-    parse_parts,
-    plan_parts,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.snapshot import (
-    FamilySnapshot,
-    Snapshot,
-    find_all_tools,
-    read_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.tables import TableStep, plan_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names as felix_names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import stale_flows_between
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows import stale_flows
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
-    BackendError,
-    FlowError,
-    NetfilterError,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
-    AUTO,
-    CurrentRules,
-    IptablesTools,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    IPV4,
-    DesiredState,
-    DesiredTable,
-    Tables,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs, set_diffs
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import SetChange, undo_sets
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo import undo
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import (
-    finish_cleanup,
-    merge_selectors,
-    recorded_selectors,
-    start_cleanup,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import (
-    changed_chains,
-    undo_change,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import FamilyState, PlannedChange
+from ...felix import names as felix_names
+from ...felix.floating_ips.chains import stale_flows_between
+from ...kube_proxy.iptables.stale_flows import stale_flows
+from ...netfilter.diff_entry import DiffEntry
+from ...netfilter.errors import BackendError, FlowError, NetfilterError
+from ...netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.ipset import Ipset
+from ...netfilter.model import IPV4, DesiredState, DesiredTable, Tables
+from ...netfilter.nftables.model import NftTable
+from ...netfilter.plan.diff import rule_diffs, set_diffs
+from ...netfilter.plan.sets import SetChange, undo_sets
+from ...netfilter.plan.tables import FamilyPlan
+from ...netfilter.plan.undo import undo
+from ...node_state.state import NodeState
+from ...reconcile.flow_cleanup import finish_cleanup, merge_selectors, recorded_selectors, start_cleanup
+from ...reconcile.iptables.apply import changed_chains, undo_change
+from ...reconcile.iptables.change import FamilyState, PlannedChange
+from ..modules import MODULES
+from .owned import TABLES, OwnedState
+from .parts import PART_OWNERS, PartStep, floating_ip_rules, parse_parts, plan_parts
+from .snapshot import FamilySnapshot, Snapshot, find_all_tools, read_rules
+from .tables import TableStep, plan_tables
 
 
 class RollbackStep(NamedTuple):

@@ -8,24 +8,20 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.frontends import udp_frontends
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import (
-    TABLE,
-    is_of_service,
-    service_in,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.stale_flows import select_stale_flows
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import table_diff
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.apply import TableTool
+from ...kube_proxy.nftables.frontends import udp_frontends
+from ...kube_proxy.nftables.names import TABLE, is_of_service, service_in
+from ...kube_proxy.stale_flows import select_stale_flows
+from ...netfilter.diff_entry import DiffEntry
+from ...netfilter.errors import BackendError
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.nft import Nft
+from ...netfilter.model import FAMILIES
+from ...netfilter.nftables.listing import parse_table
+from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.plan import TablePlan
+from ...netfilter.nftables.summary import table_diff
+from ...node_state.state import NodeState
+from ...reconcile.nftables.apply import TableTool
 
 _MODULE = "kube_nat_chains"
 

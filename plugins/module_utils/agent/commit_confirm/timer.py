@@ -13,15 +13,11 @@ import contextlib
 import os
 import sys
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.guard import ARMED, ArmedGuard
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import (
-    find_tool,
-    run_tool,
-    start_detached,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import LOG, StateDir, write_atomically
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ...netfilter.errors import NetfilterError, ToolError
+from ...netfilter.kernel.process import find_tool, run_tool, start_detached
+from ...state_dir import LOG, StateDir, write_atomically
+from ...stored.format import StateError
+from .guard import ARMED, ArmedGuard
 
 SYSTEMD = "systemd"
 PROCESS = "process"

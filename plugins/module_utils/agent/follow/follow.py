@@ -12,48 +12,32 @@ import threading
 import time
 from collections.abc import Callable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.confirm import finish_confirmation
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.conntrack_timeouts import set_timeouts
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.garbage import GarbageCollector
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.handover import PROXY_PORTS, PortHandover
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.health_checks import HealthChecks
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.http_messages import Respond
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.http_servers import HttpServers
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.markers import with_lasting_markers
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.options import (
-    FollowOptions,
-    read_options,
-    split_address,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.resources import (
-    KINDS,
-    Objects,
-    applied_objects,
-    follows_cluster,
-    needed_resources,
-    own_node_name,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.schedule import Schedule
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.statistics import Statistics
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store import Store, Trigger
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.systemd import notify
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.updater import KUBE_PROXY, ModuleUpdater
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import MarkerCheck
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import LockedError, lock_time, locked
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiClient
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Watcher, WatchOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import tool_limit
-from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import (
-    FOLLOW_STATUS,
-    read_runtime_file,
-    running,
-    write_runtime_file,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, FOLLOW, StateDir
+from ...cluster.api_client import ApiClient
+from ...cluster.watch import Watcher, WatchOptions
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel import tool_limit
+from ...runtime_files import FOLLOW_STATUS, read_runtime_file, running, write_runtime_file
+from ...state_dir import APPLIED, FOLLOW, StateDir
+from .. import last_applied
+from ..commit_confirm.confirm import finish_confirmation
+from ..healing.markers import MarkerCheck
+from ..last_applied import Configuration
+from ..lock import LockedError, lock_time, locked
+from .conntrack_timeouts import set_timeouts
+from .followed import FollowedObjects
+from .garbage import GarbageCollector
+from .handover import PROXY_PORTS, PortHandover
+from .health_checks import HealthChecks
+from .http_messages import Respond
+from .http_servers import HttpServers
+from .markers import with_lasting_markers
+from .options import FollowOptions, read_options, split_address
+from .resources import KINDS, Objects, applied_objects, follows_cluster, needed_resources, own_node_name
+from .schedule import Schedule
+from .statistics import Statistics
+from .store import Store, Trigger
+from .systemd import notify
+from .updater import KUBE_PROXY, ModuleUpdater
 
 Log = Callable[[str], None]
 

@@ -10,10 +10,10 @@ import time
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.resources import Objects
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import FOLLOW, StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError, StateError
+from ...state_dir import FOLLOW, StateDir
+from ...stored.format import NewerFormatError, StateError
+from ..last_applied import Configuration
+from .resources import Objects
 
 _FILE = (FOLLOW, "followed.json")
 #: If only endpoints change, the file is written at most once in so many seconds. It can have many megabytes.

@@ -8,7 +8,7 @@ from __future__ import annotations
 import gc
 import sys
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import meanings
+from ...netfilter.rules.meaning import meanings
 
 #: All objects are examined when the allocated memory has grown by this factor.
 _GROWTH = 1.25

@@ -13,12 +13,8 @@ import math
 import time
 from collections.abc import Callable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.http_servers import HttpServers
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    describe,
-    newest_pid,
-    running_programs,
-)
+from ...netfilter.kernel.programs import describe, newest_pid, running_programs
+from .http_servers import HttpServers
 
 #: kube-proxy's default ports for health and metrics.
 PROXY_PORTS = (10256, 10249)

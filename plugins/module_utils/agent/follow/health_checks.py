@@ -9,8 +9,8 @@ import json
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.http_messages import Response
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.http_servers import HttpServers
+from .http_messages import Response
+from .http_servers import HttpServers
 
 #: Namespace and name.
 Service = tuple[str, str]

@@ -13,11 +13,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.http_messages import (
-    MAX_REQUEST_BYTES,
-    Respond,
-    answer,
-)
+from .http_messages import MAX_REQUEST_BYTES, Respond, answer
 
 #: A further connection replaces the oldest one. So idle clients use up neither health checks nor file descriptors.
 MAX_CLIENTS = 256

@@ -5,9 +5,9 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import EXISTS, HAS_RULES
+from ...felix import names
+from ...reconcile.iptables.markers import EXISTS, HAS_RULES
+from ..last_applied import Configuration
 
 #: Table and name of the marker chains that are never empty.
 _NEVER_EMPTY = (["nat", "KUBE-SERVICES"], ["nat", "KUBE-POSTROUTING"])

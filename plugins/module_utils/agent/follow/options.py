@@ -10,11 +10,11 @@ from collections.abc import Mapping
 from typing import Any, NamedTuple
 from urllib.parse import urlsplit
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.conntrack_timeouts import MAX_SECONDS, SYSCTLS
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess, without_credentials
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import FOLLOW, StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ...cluster.api_client import ApiAccess, without_credentials
+from ...messages import short_repr
+from ...state_dir import FOLLOW, StateDir
+from ...stored.format import StateError
+from .conntrack_timeouts import MAX_SECONDS, SYSCTLS
 
 CONFIGURATION = (FOLLOW, "configuration.json")
 

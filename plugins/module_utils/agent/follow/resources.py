@@ -8,14 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration, Params
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
-    ClusterFile,
-    node_name_of,
-    read_input,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES, Resource
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
+from ...cluster.input import ClusterFile, node_name_of, read_input
+from ...cluster.listing import RESOURCES, Resource
+from ...kube_proxy.options import NFTABLES
+from ..last_applied import Configuration, Params
 
 #: The objects of each kind by namespace.
 Objects = Mapping[str, Mapping[str, Sequence["dict[str, Any]"]]]

@@ -12,16 +12,11 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.http_messages import (
-    NO_SNIFF,
-    NOT_FOUND,
-    TEXT,
-    Response,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.prometheus import Histogram, metric
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store import Store, Trigger
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
+from ...kube_proxy.options import NFTABLES
+from ...netfilter.model import FAMILIES, IPV4
+from .http_messages import NO_SNIFF, NOT_FOUND, TEXT, Response
+from .prometheus import Histogram, metric
+from .store import Store, Trigger
 
 _SYNC_BUCKETS = tuple(0.001 * 2 ** power for power in range(15))
 _LATENCY_BUCKETS = (0.25, 0.5, *range(1, 60), *range(60, 120, 5), *range(120, 301, 30))

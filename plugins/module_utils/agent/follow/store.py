@@ -12,14 +12,10 @@ from collections.abc import Callable, Iterable
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.resources import (
-    ESSENTIAL_KINDS,
-    OPTIONAL_KINDS,
-    Objects,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_item
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import ListRefused
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ...cluster.reduce import reduce_item
+from ...cluster.watch import ListRefused
+from ...messages import short_repr
+from .resources import ESSENTIAL_KINDS, OPTIONAL_KINDS, Objects
 
 _TRIGGER_TIME = "endpoints.kubernetes.io/last-change-trigger-time"
 #: An additional field of Nodes: whether load balancers should send new connections to the node.

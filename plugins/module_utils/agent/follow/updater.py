@@ -11,45 +11,31 @@ from functools import partial
 from itertools import chain
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import proxy_imports  # noqa: F401 pylint: disable=W0611
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.resources import (
-    KINDS,
-    Objects,
-    follows_cluster,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import node_name_of
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import markers
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import (
-    health_check_addresses,
-    provider_for,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
-    health_checks,
-    read_namespaces,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.memo import Memo
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
-    other_backend_fingerprint,
-    rules_fingerprint,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import nft_generation
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import describe_counts
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import ModuleOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
+from ...cluster.input import node_name_of
+from ...cluster.kinds import markers
+from ...finding import text_of
+from ...kube_proxy.arguments import ProxyParams
+from ...kube_proxy.module import health_check_addresses, provider_for
+from ...kube_proxy.objects.cluster import health_checks, read_namespaces
+from ...memo import Memo
+from ...netfilter.kernel.backend import CurrentRules
+from ...netfilter.kernel.fingerprint import other_backend_fingerprint, rules_fingerprint
+from ...netfilter.kernel.interfaces import local_addresses
+from ...netfilter.kernel.iptables import Iptables
+from ...netfilter.kernel.netlink import nft_generation
+from ...netfilter.model import IPV4
+from ...netfilter.plan.summary import describe_counts
+from ...node_state.from_kernel import KernelState
+from ...reconcile.context import RunContext
+from ...reconcile.dataplane import Dataplane
+from ...reconcile.result import RunResult
+from ...reconcile.run import run
+from ...reconcile.states import ModuleOptions
+from ...state_dir import StateDir
+from ..commit_confirm import guard
+from ..last_applied import Configuration
+from ..modules import MODULES
+from .resources import KINDS, Objects, follows_cluster
 
 KUBE_PROXY = "kube_nat_chains"
 #: Number of services that a log message names.

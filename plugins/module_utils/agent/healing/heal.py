@@ -11,21 +11,13 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import last_applied
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm import guard
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import UNFINISHED_RESTORE, MarkerCheck
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.lock import LockedError, locked
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.flow_cleanup import (
-    finish_cleanup,
-    is_interrupted,
-    recorded_selectors,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import (
-    is_running,
-    read_runtime_file,
-    write_runtime_file,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, FOLLOW, StateDir
+from ...reconcile.flow_cleanup import finish_cleanup, is_interrupted, recorded_selectors
+from ...runtime_files import is_running, read_runtime_file, write_runtime_file
+from ...state_dir import APPLIED, FOLLOW, StateDir
+from .. import last_applied
+from ..commit_confirm import guard
+from ..lock import LockedError, locked
+from .markers import UNFINISHED_RESTORE, MarkerCheck
 
 Log = Callable[[str], None]
 
@@ -38,7 +30,7 @@ def restore(state_dir: StateDir, log: Log) -> bool:
     with locked(state_dir, "restore"):
         state_dir.check_versions()
         if _is_unfinished(state_dir):
-            from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.rollback import finish
+            from ..commit_confirm.rollback import finish
 
             finish(state_dir, log, "the node was rebooted, or restore was run by hand")
         return _reapply(state_dir, log)
@@ -56,7 +48,7 @@ def heal(state_dir: StateDir, log: Log) -> bool:
             if armed is not None and time.time() < armed.deadline + _GRACE_SECONDS:
                 return True
             if _is_unfinished(state_dir):
-                from ansible_collections.metal.nodenet.plugins.module_utils.agent.commit_confirm.rollback import finish
+                from ..commit_confirm.rollback import finish
 
                 finish(state_dir, log, "the guard had expired, but its timer did not roll back")
             if _is_damaged(state_dir, log):
@@ -92,6 +84,6 @@ def _finish_cleanup(log: Log) -> None:
 
 
 def _reapply(state_dir: StateDir, log: Log) -> bool:
-    from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.reapply import reapply
+    from .reapply import reapply
 
     return reapply(state_dir, last_applied.read_all(state_dir), log)

@@ -13,18 +13,18 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import iptables_of_backend
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import is_dormant
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_sets import has_elements
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import HAS_RULE, HAS_RULES
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.backend import iptables_of_backend
+from ...netfilter.kernel.ipset import Ipset
+from ...netfilter.kernel.iptables import Iptables
+from ...netfilter.kernel.netlink import is_dormant
+from ...netfilter.kernel.nft import has_rules
+from ...netfilter.kernel.nft_sets import has_elements
+from ...reconcile.iptables.markers import HAS_RULE, HAS_RULES
+from ...stored.format import StateError
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
+    from ...reconcile.result import RunResult
 
 #: A runtime file that exists while rules are restored. If that is interrupted, the markers may exist without the rest.
 UNFINISHED_RESTORE = "unfinished-restore"
@@ -111,6 +111,6 @@ def _missing_in_nftables(markers: Mapping[str, Any]) -> Iterator[str]:
 
 def _has_equal_rule(rule: str, rules: Sequence[str], family: str) -> bool:
     # Rules are rarely spelled in another way, and this import takes longer than the rest of the check.
-    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import same_rule
+    from ...netfilter.rules.meaning import same_rule
 
     return any(same_rule(rule, one, family) for one in rules)

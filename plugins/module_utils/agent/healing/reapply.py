@@ -10,25 +10,19 @@ from collections.abc import Callable, Iterable
 from functools import partial
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.agent import (  # pylint: disable=W0611
-    last_applied,
-    proxy_imports,  # noqa: F401
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.healing.markers import (
-    UNFINISHED_RESTORE,
-    find_markers,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.agent.modules import MODULES
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import text_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import describe_counts
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import ReconcileError
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.run import run
-from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import write_runtime_file
-from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import APPLIED, StateDir
-from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import StateError
+from ...finding import text_of
+from ...netfilter.errors import NetfilterError
+from ...netfilter.plan.summary import describe_counts
+from ...reconcile.context import RunContext
+from ...reconcile.failure import ReconcileError
+from ...reconcile.run import run
+from ...runtime_files import write_runtime_file
+from ...state_dir import APPLIED, StateDir
+from ...stored.format import StateError
+from .. import last_applied
+from ..last_applied import Configuration
+from ..modules import MODULES
+from .markers import UNFINISHED_RESTORE, find_markers
 
 Log = Callable[[str], None]
 

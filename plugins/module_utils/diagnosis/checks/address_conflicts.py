@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import Delivery, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, intersect, subtract
+from ...finding import BROKEN, Code, Finding
+from ...node_state.parts.network import NETWORK
+from ...trace.model.ranges import contains, intersect, subtract
+from ..cause import Cause
+from ..check import Check, Hop
+from ..view import Delivery, NodeView
 
 ADDRESS_CONFLICT = Code(
     "address-conflict", BROKEN, "a bridge, such as one of Docker, or an address of the node overlaps the pods of "

@@ -7,12 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+from ...finding import BROKEN, Code, Finding
+from ...trace.model.ranges import contains
+from ...trace.model.values import address_number
+from ..cause import Cause
+from ..check import Check, Hop
+from ..view import NodeView
 
 NODE_ADDRESS_BOUND = Code(
     "node-address-bound", BROKEN, "in IPVS mode, a Service has the address of another node. The node takes it as its "

@@ -7,17 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import PODS, find_clients
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import usable_endpoints
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+from ...finding import BROKEN, Code, Finding
+from ...kube_proxy.objects.endpoint_slices import Endpoint
+from ...kube_proxy.objects.services import ServicePort
+from ...trace.model.ranges import contains
+from ...trace.model.values import address_number
+from ..cause import WORKS, Cause
+from ..check import Check, Hop
+from ..clients import PODS, find_clients
+from ..frontends import CLUSTER_IP
+from ..intent import usable_endpoints
+from ..view import NodeView
 
 DNS_DOWN = Code("dns-down", BROKEN, "the DNS Service of the cluster has no ready endpoint that the node may use, or "
                 "a network policy blocks the queries of all pods",

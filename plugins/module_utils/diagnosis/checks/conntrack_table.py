@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ...finding import WARNING, Code, Finding
+from ...node_state.parts.network import NETWORK
+from ...reconcile.context import RunContext
+from ..check import Check
 
 _NEARLY_FULL = 90
 _SYSCTLS = ("net.netfilter.nf_conntrack_count", "net.netfilter.nf_conntrack_max")

@@ -12,45 +12,22 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import (
-    NOT_DIAGNOSED,
-    UNCERTAIN,
-    UNKNOWN,
-    Cause,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import (
-    NODE_ITSELF,
-    OTHER_NODES,
-    OUTSIDE,
-    PODS,
-    Client,
-    find_clients,
-    peer_nodes,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED, Intent
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import conditional, judge
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_drops import (
-    OLD_CALICO_CHAINS,
-    POD_NOT_PROGRAMMED,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import NETWORK_POLICY
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import LOCAL_POD, Delivery, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange, connect, sender
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import as_sent
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Observer, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-    contains,
-    intersect,
-    single,
-    subtract,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK
+from ...finding import BROKEN, Code, Finding
+from ...trace.evaluate.connection import Exchange, connect, sender
+from ...trace.evaluate.path import as_sent
+from ...trace.model.assumptions import Assumption
+from ...trace.model.packets import Branch, Observer, Packets
+from ...trace.model.ranges import ANY, Ranges, contains, intersect, single, subtract
+from ...trace.model.values import LOOPBACK
+from ..cause import NOT_DIAGNOSED, UNCERTAIN, UNKNOWN, Cause
+from ..check import Check
+from ..clients import NODE_ITSELF, OTHER_NODES, OUTSIDE, PODS, Client, find_clients, peer_nodes
+from ..frontends import CLUSTER_IP
+from ..intent import RESTRICTED, Intent
+from ..judge import conditional, judge
+from ..policies.calico_drops import OLD_CALICO_CHAINS, POD_NOT_PROGRAMMED
+from ..policies.denial import NETWORK_POLICY
+from ..view import LOCAL_POD, Delivery, NodeView
 
 #: How many deliveries are traced at most, in each address family.
 MOST_TRACED = 1000

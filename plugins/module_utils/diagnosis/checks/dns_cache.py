@@ -7,18 +7,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import PODS, find_clients
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import calico_name, is_due
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import NETWORK_POLICY
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.listeners import NODE_LISTENERS
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import connect
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+from ...finding import NOTE, WARNING, Code, Finding
+from ...node_state.parts.listeners import NODE_LISTENERS
+from ...trace.evaluate.connection import connect
+from ...trace.model.packets import Branch
+from ...trace.model.values import address_number
+from ..cause import FAILS, Cause
+from ..check import Check
+from ..clients import PODS, find_clients
+from ..judge import judge
+from ..policies.calico_pods import calico_name, is_due
+from ..policies.denial import NETWORK_POLICY
+from ..view import NodeView
 
 DNS_CACHE = Code(
     "dns-cache", WARNING, "the node-local DNS cache does not listen, or a firewall keeps the pods from it. It is only "

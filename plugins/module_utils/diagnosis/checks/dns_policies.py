@@ -10,48 +10,23 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.cluster_dns import DNS_DOWN
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.felix_chains import UPLINK, forward_drop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.policy_sets import (
-    SET_LACKS_POD,
-    lacking_set,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import Client
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import (
-    LocalPod,
-    calico_name,
-    calico_tables,
-    local_pods,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import (
-    INGRESS,
-    NETWORK_POLICY,
-    Denial,
-    denial_of,
-    is_policy_engine,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import LOCAL_POD, Delivery, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import (
-    Exchange,
-    arrival_interface,
-    connect,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    interface_names,
-    intersect,
-    single,
-    subtract,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ...finding import WARNING, Code, Finding
+from ...trace.evaluate.connection import Exchange, arrival_interface, connect
+from ...trace.evaluate.rule_set import RuleSet
+from ...trace.model.packets import Branch
+from ...trace.model.ranges import ANY, interface_names, intersect, single, subtract, union
+from ...trace.model.values import network_ranges
+from ..cause import WORKS, Cause
+from ..check import Check, Hop
+from ..clients import Client
+from ..frontends import CLUSTER_IP
+from ..judge import judge
+from ..policies.calico_pods import LocalPod, calico_name, calico_tables, local_pods
+from ..policies.denial import INGRESS, NETWORK_POLICY, Denial, denial_of, is_policy_engine
+from ..view import LOCAL_POD, Delivery, NodeView
+from .cluster_dns import DNS_DOWN
+from .felix_chains import UPLINK, forward_drop
+from .policy_sets import SET_LACKS_POD, lacking_set
 
 DNS_DENIED = Code("dns-denied", WARNING, "a network policy keeps some pods from the DNS of the cluster",
                   "Allow UDP and TCP port 53 between these pods and the DNS pods, unless they need no names")

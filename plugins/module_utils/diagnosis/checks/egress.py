@@ -12,13 +12,21 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import INTERNET, Client, host_in
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import OUTSIDE_HOST
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.masquerading import (
+from ...finding import Finding
+from ...netfilter.kernel.routes import OVERLAYS, PAIRS
+from ...node_state.parts.network import NETWORK
+from ...trace.evaluate.connection import Exchange, connect
+from ...trace.model.packets import Branch, Observer
+from ...trace.model.ranges import Ranges, interface_names, intersect, only, single, subtract
+from ...trace.model.routing import UNICAST, Routing
+from ...trace.model.values import address_number, network_ranges
+from ..cause import Cause
+from ..check import Check, Hop
+from ..clients import INTERNET, Client, host_in
+from ..drops import BLOCKED
+from ..frontends import OUTSIDE_HOST
+from ..judge import judge
+from ..masquerading import (
     MASQUERADE_MISSING,
     POD_ADDRESS_KEPT,
     POD_MASQUERADED,
@@ -27,24 +35,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.masqueradi
     source_cause,
     unrouted_pod,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import NETWORK_POLICY
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Fact
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import OVERLAYS, PAIRS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange, connect
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Observer
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    Ranges,
-    interface_names,
-    intersect,
-    only,
-    single,
-    subtract,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST, Routing
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, network_ranges
+from ..policies.denial import NETWORK_POLICY
+from ..summary import Fact
+from ..view import NodeView
 
 TOPIC = "egress"
 #: What a node does with the requests of its pods. ``DECIDED``: they pass, and an IPPool decides on the source.

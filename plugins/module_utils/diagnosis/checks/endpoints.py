@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import NO_ENDPOINTS, usable_endpoints
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
+from ...finding import Finding
+from ..check import Check
+from ..intent import NO_ENDPOINTS, usable_endpoints
+from ..view import NodeView
 
 
 def _of_family(view: NodeView) -> Iterator[Finding]:

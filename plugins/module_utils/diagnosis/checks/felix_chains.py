@@ -7,37 +7,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import Client
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_drops import (
-    POD_NOT_PROGRAMMED,
-    blocked_range,
-    dispatch_chain,
-    old_chains,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import (
-    LocalPod,
-    calico_name,
-    calico_tables,
-    is_due,
-    local_pods,
-    stable_endpoints,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import CIDR_BLOCK
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.chains import Walk
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Packets, Step
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    Ranges,
-    interface_names,
-    intersect,
-    single,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DROP, REJECT
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ...felix.names import CIDR_BLOCK
+from ...finding import Finding
+from ...trace.evaluate.chains import Walk
+from ...trace.model.packets import Branch, Packets, Step
+from ...trace.model.ranges import Ranges, interface_names, intersect, single, union
+from ...trace.model.rules import DROP, REJECT
+from ...trace.model.values import network_ranges
+from ..check import Check
+from ..clients import Client
+from ..intent import RESTRICTED
+from ..policies.calico_drops import POD_NOT_PROGRAMMED, blocked_range, dispatch_chain, old_chains
+from ..policies.calico_pods import LocalPod, calico_name, calico_tables, is_due, local_pods, stable_endpoints
+from ..view import NodeView
 
 #: Stands for an interface that is not a pod's.
 UPLINK = interface_names("uplink")

@@ -7,31 +7,23 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import has_calico
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import UNUSED_IP
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import NO_ENDPOINTS
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_drops import blocked_range
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import (
-    calico_name,
-    calico_tables,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.health import (
-    CLOSED,
-    NOT_READY,
-    SILENT,
-    read_health,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import configuration_of
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import CIDR_BLOCK
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import DISABLED
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import read_bgp_configuration
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import intersect
+from ...cluster.kinds import kinds_read
+from ...cluster.reduce import has_calico
+from ...felix.detect.health import CLOSED, NOT_READY, SILENT, read_health
+from ...felix.detect.sources import configuration_of
+from ...felix.names import CIDR_BLOCK
+from ...felix.options import DISABLED
+from ...felix.service_loops.objects import read_bgp_configuration
+from ...finding import NOTE, WARNING, Code, Finding
+from ...netfilter.kernel.programs import FELIX_PROGRAMS
+from ...trace.model.ranges import intersect
+from ..cause import WORKS, Cause
+from ..check import Check, Hop
+from ..frontends import UNUSED_IP
+from ..intent import NO_ENDPOINTS
+from ..policies.calico_drops import blocked_range
+from ..policies.calico_pods import calico_name, calico_tables
+from ..view import NodeView
 
 FELIX_UNHEALTHY = Code(
     "felix-unhealthy", WARNING, "Felix does not answer on its health port, or is not ready. New pods, policies and "

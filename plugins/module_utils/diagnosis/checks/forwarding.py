@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import PLAIN_WARNING, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ...finding import PLAIN_WARNING, Finding
+from ...node_state.parts.network import NETWORK
+from ...reconcile.context import RunContext
+from ..check import Check
 
 
 def _of_node(context: RunContext, _mode: str) -> Iterator[Finding]:

@@ -7,18 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import LOAD_BALANCER_IP
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.health_checks import (
-    HEALTH_ANSWERS,
-    HealthAnswer,
-    ask_health_checks,
-)
+from ...finding import NOTE, WARNING, Code, Finding
+from ...kube_proxy.objects.services import ServicePort
+from ...netfilter.kernel.programs import PROXY_PROGRAMS
+from ...node_state.parts.health_checks import HEALTH_ANSWERS, HealthAnswer, ask_health_checks
+from ..cause import NOT_DIAGNOSED, WORKS, Cause
+from ..check import Check, Hop
+from ..frontends import LOAD_BALANCER_IP
+from ..view import NodeView
 
 HEALTH_CHECK = Code(
     "health-check", WARNING, "the `healthCheckNodePort` of a Service gives no answer or a wrong one. A load balancer "

@@ -13,20 +13,20 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import POD, Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.udp_flows import causes_on_hop, findings_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import COMPETING_NAT
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.flows import UDP_FLOWS, UdpFlows
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Step
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+from ...cluster.workloads import POD, Pod
+from ...finding import BROKEN, NOTE, Code, Finding
+from ...netfilter.rules.text import target_of
+from ...node_state.parts.flows import UDP_FLOWS, UdpFlows
+from ...trace.model.packets import Step
+from ...trace.model.ranges import contains, single
+from ...trace.model.routing import UNICAST
+from ...trace.model.rules import DNAT
+from ...trace.model.values import address_number
+from ..cause import FAILS, UNKNOWN, Cause
+from ..check import Check, Hop
+from ..judge import COMPETING_NAT
+from ..view import NodeView
+from .udp_flows import causes_on_hop, findings_of
 
 _DELETE = "Delete the rule of the old pod. In iptables, delete the jump to its chain in CNI-HOSTPORT-DNAT"
 STALE_HOST_PORT = Code("stale-host-port", BROKEN,

@@ -8,30 +8,23 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import POD, SETTLING_SECONDS, Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.coverage import LISTENER
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import endpoint_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, NOTE, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import ebpf_dataplanes
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.sockets import Listener, PodSockets
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.listeners import (
-    NODE_LISTENERS,
-    POD_SOCKETS,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import connect, with_interfaces
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, only, single, subtract
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import UNKNOWN
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
-    CLIENT_PORT,
-    address_number,
-    protocol_number,
-)
+from ...cluster.workloads import POD, SETTLING_SECONDS, Pod
+from ...finding import BROKEN, NOTE, Code, Finding
+from ...kube_proxy.objects.endpoint_slices import Endpoint
+from ...kube_proxy.objects.services import ServicePort
+from ...kube_proxy.other_proxies import ebpf_dataplanes
+from ...netfilter.sockets import Listener, PodSockets
+from ...node_state.parts.listeners import NODE_LISTENERS, POD_SOCKETS
+from ...trace.evaluate.connection import connect, with_interfaces
+from ...trace.model.packets import NEW, Branch, Packets
+from ...trace.model.ranges import contains, only, single, subtract
+from ...trace.model.rules import UNKNOWN
+from ...trace.model.values import CLIENT_PORT, address_number, protocol_number
+from ..cause import NOT_DIAGNOSED, Cause
+from ..check import Check, Hop
+from ..coverage import LISTENER
+from ..intent import endpoint_of
+from ..view import NodeView
 
 LOOPBACK_ONLY = Code(
     "loopback-only", BROKEN, "the program in a pod listens on the target port only at `127.0.0.1` or `::1`",

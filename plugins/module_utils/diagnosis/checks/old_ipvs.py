@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import MODES
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ...finding import WARNING, Code, Finding
+from ...kube_proxy.ipvs.names import IPVS_INTERFACE
+from ...kube_proxy.ipvs.old_state import find_old_ipvs
+from ...kube_proxy.options import MODES
+from ...reconcile.context import RunContext
+from ..check import Check
 
 OLD_IPVS = Code("old-ipvs", WARNING, "virtual servers, the interface, chains or sets of IPVS mode are left over",
                 "Run metal.nodenet.ipvs_cleanup")
@@ -26,8 +27,6 @@ def _may_have_ipvs(context: RunContext) -> bool:
 def _of_node(context: RunContext, mode: str) -> Iterator[Finding]:
     if mode not in MODES or not _may_have_ipvs(context):
         return
-    # Only a node with IPVS needs this.
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.old_state import find_old_ipvs
     if old := find_old_ipvs(context, mode):
         yield OLD_IPVS.finding(f"IPVS mode has left {old.describe()}")
 

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import OLD_RULES
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code
+from ...finding import WARNING, Code
+from ..cause import WORKS, Cause
+from ..check import Check
+from ..judge import OLD_RULES
+from ..view import NodeView
 
 OLD_MODE = Code("old-mode", WARNING, "service rules of another mode are still active",
                 "Delete the rules of the other mode, or reboot the node")

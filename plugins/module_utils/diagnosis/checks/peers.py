@@ -7,30 +7,18 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, NOT_DIAGNOSED, UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import (
-    MOST,
-    PEER_FAULTS,
-    POD_NETWORK_RISK,
-    SIZES,
-    TUNNEL_ENDS,
-    Fault,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import VXLAN, WIREGUARD
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.summaries import sizes, tunnel_ends
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.ways import (
-    Way,
-    Ways,
-    has_routes,
-    ways_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Fact
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.neighbours import FDB, NEIGHBOURS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+from ...finding import Code, Finding
+from ...node_state.parts.neighbours import FDB, NEIGHBOURS
+from ...node_state.parts.network import NETWORK
+from ...trace.model.values import address_number
+from ..cause import FAILS, NOT_DIAGNOSED, UNKNOWN, Cause
+from ..check import Check, Hop
+from ..pod_network.facts import MOST, PEER_FAULTS, POD_NETWORK_RISK, SIZES, TUNNEL_ENDS, Fault
+from ..pod_network.objects import VXLAN, WIREGUARD
+from ..pod_network.summaries import sizes, tunnel_ends
+from ..pod_network.ways import Way, Ways, has_routes, ways_of
+from ..summary import Fact
+from ..view import NodeView
 
 #: So many peers with the same kind of fault get a finding of their own. The others share one.
 _NAMED = 3

@@ -7,29 +7,19 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNCERTAIN, UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import LINK_DOWN
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import (
-    LINK_FAULTS,
-    MOST,
-    POD_NETWORK_RISK,
-    Fault,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.ways import (
-    Ways,
-    down_text,
-    has_routes,
-    ways_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Fact
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import bridge_bypass
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, contains, intersect, only
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+from ...finding import NOTE, WARNING, Code, Finding
+from ...kube_proxy.options import IPVS
+from ...node_state.parts.network import NETWORK
+from ...trace.evaluate.forwarding import bridge_bypass
+from ...trace.model.ranges import Ranges, contains, intersect, only
+from ...trace.model.values import address_number
+from ..cause import UNCERTAIN, UNKNOWN, Cause
+from ..check import Check, Hop
+from ..drops import LINK_DOWN
+from ..pod_network.facts import LINK_FAULTS, MOST, POD_NETWORK_RISK, Fault
+from ..pod_network.ways import Ways, down_text, has_routes, ways_of
+from ..summary import Fact
+from ..view import NodeView
 
 NO_HAIRPIN = Code(
     "no-hairpin", NOTE, "the bridge has no hairpin mode, so a pod cannot reach itself through a Service",

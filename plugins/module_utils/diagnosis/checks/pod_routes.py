@@ -8,23 +8,20 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNKNOWN, WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.checks.address_conflicts import ADDRESS_CONFLICT
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import own_networks
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import LINK_DOWN
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import (
-    NO_PEER_ROUTE,
-    TUNNEL_MISSING,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import IPIP, VXLAN
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, intersect, only, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST, Routing
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ...finding import NOTE, WARNING, Code, Finding
+from ...netfilter.kernel.routes import Route
+from ...node_state.parts.network import NETWORK
+from ...trace.model.ranges import contains, intersect, only, single
+from ...trace.model.routing import UNICAST, Routing
+from ...trace.model.values import network_ranges
+from ..cause import UNKNOWN, WORKS, Cause
+from ..check import Check, Hop
+from ..clients import own_networks
+from ..drops import LINK_DOWN
+from ..pod_network.facts import NO_PEER_ROUTE, TUNNEL_MISSING
+from ..pod_network.objects import IPIP, VXLAN
+from ..view import NodeView
+from .address_conflicts import ADDRESS_CONFLICT
 
 POD_ROUTE = Code("pod-route", WARNING, "the route to some pods is missing or leads to another node",
                  "Check the CNI on both nodes")

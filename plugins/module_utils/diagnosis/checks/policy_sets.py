@@ -8,31 +8,22 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import (
-    calico_tables,
-    local_pods,
-    stable_endpoints,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import (
-    INGRESS,
-    NETWORK_POLICY,
-    address_in,
-    denial_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.peers import Peer, labels_of, peers_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import set_name
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import connect
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, contains, intersect, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+from ...felix.names import set_name
+from ...finding import BROKEN, Code, Finding
+from ...netfilter.model import CurrentSet
+from ...netfilter.nftables.model import NftTable
+from ...trace.evaluate.connection import connect
+from ...trace.evaluate.rule_set import RuleSet
+from ...trace.model.packets import Branch
+from ...trace.model.ranges import Ranges, contains, intersect, union
+from ...trace.model.values import address_number
+from ..cause import Cause
+from ..check import Check, Hop
+from ..judge import judge
+from ..policies.calico_pods import calico_tables, local_pods, stable_endpoints
+from ..policies.denial import INGRESS, NETWORK_POLICY, address_in, denial_of
+from ..policies.peers import Peer, labels_of, peers_of
+from ..view import NodeView
 
 SET_LACKS_POD = Code(
     "set-lacks-pod", BROKEN, "a policy allows a pod, but Felix's IP set for that selector lacks its address",

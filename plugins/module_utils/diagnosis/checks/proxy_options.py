@@ -7,13 +7,13 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import NODE_PORT
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, intersect, subtract
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ...finding import WARNING, Code, Finding
+from ...trace.model.ranges import contains, intersect, subtract
+from ...trace.model.values import network_ranges
+from ..cause import WORKS, Cause
+from ..check import Check, Hop
+from ..frontends import NODE_PORT
+from ..view import NodeView
 
 WRONG_CLUSTER_CIDR = Code("wrong-cluster-cidr", WARNING, "`clusterCIDR` contains no pods, or contains nodes",
                           "Set clusterCIDR of kube-proxy to the network of the pods")

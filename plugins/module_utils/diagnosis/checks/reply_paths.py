@@ -12,26 +12,20 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import lru_cache
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNCERTAIN, UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import INTERNET, PRIVATE, Client
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import RP_FILTER, drop_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, NODE_PORT
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import Delivery, NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import connect
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    contains,
-    interface_names,
-    only,
-    only_interface,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST, Routing
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ...finding import WARNING, Code, Finding
+from ...node_state.parts.network import NETWORK
+from ...trace.evaluate.connection import connect
+from ...trace.evaluate.rule_set import RuleSet
+from ...trace.model.packets import Branch, Packets
+from ...trace.model.ranges import ANY, contains, interface_names, only, only_interface
+from ...trace.model.routing import UNICAST, Routing
+from ...trace.model.values import network_ranges
+from ..cause import UNCERTAIN, UNKNOWN, Cause
+from ..check import Check, Hop
+from ..clients import INTERNET, PRIVATE, Client
+from ..drops import RP_FILTER, drop_of
+from ..frontends import CLUSTER_IP, NODE_PORT
+from ..view import Delivery, NodeView
 
 REPLY_PATH = Code(
     "reply-path", WARNING, "requests from behind a router arrive on one interface, and their replies leave through "

@@ -7,20 +7,20 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import Client, own_networks
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import RP_FILTER
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import route_input
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, interface_names, subtract
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DROP
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ...finding import WARNING, Code, Finding
+from ...node_state.parts.network import NETWORK
+from ...trace.evaluate.forwarding import route_input
+from ...trace.model.packets import Branch
+from ...trace.model.ranges import Ranges, interface_names, subtract
+from ...trace.model.routing import UNICAST
+from ...trace.model.rules import DROP
+from ...trace.model.values import network_ranges
+from ..cause import UNKNOWN, Cause
+from ..check import Check, Hop
+from ..clients import Client, own_networks
+from ..drops import RP_FILTER
+from ..frontends import CLUSTER_IP
+from ..view import NodeView
 
 ASYMMETRIC_ROUTE = Code(
     "asymmetric-route", WARNING,

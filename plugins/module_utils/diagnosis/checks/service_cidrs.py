@@ -7,11 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
+from ...finding import NOTE, Code, Finding
+from ...kube_proxy.nftables.current import service_cidrs
+from ...kube_proxy.nftables.names import TABLE
+from ..check import Check
+from ..nftables_view import NftablesView
+from ..view import NodeView
 
 SERVICE_CIDRS_UNKNOWN = Code(
     "service-cidrs-unknown", NOTE,
@@ -22,8 +23,6 @@ SERVICE_CIDRS_UNKNOWN = Code(
 
 def _of_family(view: NodeView) -> Iterator[Finding]:
     table = view.state.table(view.family, TABLE)
-    # Only a node in nftables mode needs this.
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import service_cidrs
     if table and (networks := service_cidrs(table)):
         yield SERVICE_CIDRS_UNKNOWN.finding(
             "the input contains no ServiceCIDR, so the rule that drops traffic to unused addresses in "

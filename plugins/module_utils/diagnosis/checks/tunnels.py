@@ -8,48 +8,26 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS, UNCERTAIN, UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import (
-    FIREWALL_FAULTS,
-    MOST,
-    Fault,
-    Tunnel,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import VXLAN
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.ways import (
-    Way,
-    Ways,
-    has_routes,
-    ways_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import NETWORK_POLICY
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Fact
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange, sender
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import NodePath
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import rules
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import NEW, Branch, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-    contains,
-    interface_names,
-    single,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
-    CLIENT_PORTS,
-    address_number,
-    network_ranges,
-    protocol_number,
-)
+from ...finding import Finding
+from ...netfilter.model import IPV6
+from ...node_state.parts.network import NETWORK
+from ...trace.evaluate.connection import Exchange, sender
+from ...trace.evaluate.path import NodePath
+from ...trace.model import rules
+from ...trace.model.packets import NEW, Branch, Packets
+from ...trace.model.ranges import ANY, Ranges, contains, interface_names, single, union
+from ...trace.model.routing import UNICAST
+from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
+from ..cause import FAILS, UNCERTAIN, UNKNOWN, Cause
+from ..check import Check, Hop
+from ..drops import BLOCKED
+from ..judge import judge
+from ..pod_network.facts import FIREWALL_FAULTS, MOST, Fault, Tunnel
+from ..pod_network.objects import VXLAN
+from ..pod_network.ways import Way, Ways, has_routes, ways_of
+from ..policies.denial import NETWORK_POLICY
+from ..summary import Fact
+from ..view import NodeView
 
 #: The number of peers that a finding names.
 _NAMED = 3

@@ -7,14 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import WORKS, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check, Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP, EXTERNAL_KINDS
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.flows import UDP_FLOWS, UdpFlows
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, protocol_number
+from ...finding import BROKEN, WARNING, Code, Finding
+from ...node_state.parts.flows import UDP_FLOWS, UdpFlows
+from ...trace.model.ranges import contains, single
+from ...trace.model.values import address_number, protocol_number
+from ..cause import WORKS, Cause
+from ..check import Check, Hop
+from ..frontends import CLUSTER_IP, EXTERNAL_KINDS
+from ..view import NodeView
 
 _DELETE = "Delete the flows: conntrack -D -p udp --orig-dst ADDRESS"
 DEAD_FLOWS = Code("dead-flows", BROKEN,

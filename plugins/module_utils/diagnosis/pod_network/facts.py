@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, WARNING, Code
+from ...finding import BROKEN, WARNING, Code
 
 NO_PEER_ROUTE = Code(
     "no-peer-route", BROKEN, "the node has no route to the pods of another node, and with this CNI the default route "

@@ -10,11 +10,11 @@ from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import CALICO_PREFIX, FLANNEL_PREFIX
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, contains
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ...cluster.kept_fields import CALICO_PREFIX, FLANNEL_PREFIX
+from ...netfilter.model import IPV4, IPV6
+from ...netfilter.rules.addresses import parse_address
+from ...trace.model.ranges import Ranges, contains
+from ...trace.model.values import network_ranges
 
 #: Kinds of links that carry the packets of pods in others.
 VXLAN, IPIP, WIREGUARD = "vxlan", "ipip", "wireguard"

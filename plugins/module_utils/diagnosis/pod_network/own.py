@@ -10,30 +10,16 @@ from collections.abc import Iterable, Iterator
 from functools import cached_property
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import (
-    POD_NETWORK_RISK,
-    WRONG_NODE_ADDRESS,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import (
-    IPIP,
-    VXLAN,
-    WIREGUARD,
-    CniNode,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import PAIRS, Route
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    Ranges,
-    contains,
-    intersect,
-    single,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST, Routing
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, network_ranges
+from ...netfilter.kernel.routes import PAIRS, Route
+from ...netfilter.model import IPV6
+from ...node_state.parts.network import NETWORK
+from ...trace.model.ranges import Ranges, contains, intersect, single, union
+from ...trace.model.routing import UNICAST, Routing
+from ...trace.model.values import address_number, network_ranges
+from ..cause import UNKNOWN, Cause
+from ..view import NodeView
+from .facts import POD_NETWORK_RISK, WRONG_NODE_ADDRESS
+from .objects import IPIP, VXLAN, WIREGUARD, CniNode
 
 #: With a link of Cilium, kube-router, OVN, Antrea or Weave, the objects of Calico and flannel are leftovers.
 _OTHER_CNIS = ("cilium_host", "kube-bridge", "ovn-k8s-mp0", "antrea-gw0", "weave")

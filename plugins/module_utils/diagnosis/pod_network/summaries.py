@@ -8,29 +8,22 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Iterable, Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import FAILS
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import PODS, find_clients
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import (
-    MOST,
-    Entry,
-    Exit,
-    Sizes,
-    Tunnel,
-    TunnelEnds,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import IPIP, VXLAN
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.ways import Way, Ways
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange, sender
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import NodePath
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import RELATED, Branch, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, contains, intersect, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, protocol_number
+from ...netfilter.kernel.routes import Link
+from ...netfilter.model import IPV6
+from ...trace.evaluate.connection import Exchange, sender
+from ...trace.evaluate.path import NodePath
+from ...trace.model.packets import RELATED, Branch, Packets
+from ...trace.model.ranges import ANY, contains, intersect, single
+from ...trace.model.routing import UNICAST
+from ...trace.model.values import address_number, protocol_number
+from ..cause import FAILS
+from ..clients import PODS, find_clients
+from ..drops import BLOCKED
+from ..judge import judge
+from ..view import NodeView
+from .facts import MOST, Entry, Exit, Sizes, Tunnel, TunnelEnds
+from .objects import IPIP, VXLAN
+from .ways import Way, Ways
 
 #: So many other nodes tell what they take a node's tunnel to be, even if that agrees with the objects.
 _WITNESSES = 3

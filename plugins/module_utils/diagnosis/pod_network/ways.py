@@ -10,28 +10,21 @@ from collections.abc import Iterator, Sequence
 from functools import cached_property, lru_cache
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Hop
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import LINK_DOWN, NO_ROUTE
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.facts import (
-    NO_PEER_ROUTE,
-    POD_NETWORK_RISK,
-    TUNNEL_ENTRY,
-    TUNNEL_MISSING,
-    WRONG_NODE_ADDRESS,
-    Tunnel,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import IPIP, VXLAN, WIREGUARD
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.own import OwnNetwork
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import FdbEntry, Link, Route
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.neighbours import FDB, NEIGHBOURS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, contains, only
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import MAIN_TABLE, RECEIVED, UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, network_ranges
+from ...netfilter.kernel.routes import FdbEntry, Link, Route
+from ...netfilter.model import IPV6
+from ...node_state.parts.neighbours import FDB, NEIGHBOURS
+from ...node_state.parts.network import NETWORK
+from ...trace.model.ranges import Ranges, contains, only
+from ...trace.model.routing import MAIN_TABLE, RECEIVED, UNICAST
+from ...trace.model.rules import ACCEPT
+from ...trace.model.values import address_number, network_ranges
+from ..cause import UNKNOWN, Cause
+from ..check import Hop
+from ..drops import LINK_DOWN, NO_ROUTE
+from ..view import NodeView
+from .facts import NO_PEER_ROUTE, POD_NETWORK_RISK, TUNNEL_ENTRY, TUNNEL_MISSING, WRONG_NODE_ADDRESS, Tunnel
+from .objects import IPIP, VXLAN, WIREGUARD
+from .own import OwnNetwork
 
 TITLES = {VXLAN: "VXLAN", IPIP: "IP in IP", WIREGUARD: "WireGuard"}
 #: The FDB entry for all frames that have no other.

@@ -7,27 +7,17 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import UNCERTAIN, UNKNOWN, Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.intent import RESTRICTED
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import (
-    calico_name,
-    is_due,
-    live_table,
-    local_pods,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import (
-    address_in,
-    denial_of,
-    endpoint_chain,
-    policy_chain,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import CIDR_BLOCK
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import BROKEN, Code
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Step
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import only_interface
+from ...felix.names import CIDR_BLOCK
+from ...finding import BROKEN, Code
+from ...netfilter.kernel.backend import LEGACY_SUFFIX
+from ...trace.evaluate.connection import Exchange
+from ...trace.model.packets import Step
+from ...trace.model.ranges import only_interface
+from ..cause import UNCERTAIN, UNKNOWN, Cause
+from ..intent import RESTRICTED
+from ..view import NodeView
+from .calico_pods import calico_name, is_due, live_table, local_pods
+from .denial import address_in, denial_of, endpoint_chain, policy_chain
 
 POD_NOT_PROGRAMMED = Code(
     "pod-not-programmed", BROKEN, "Felix has written no chains for a pod, so Calico drops all its packets",

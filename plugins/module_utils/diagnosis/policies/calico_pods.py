@@ -10,13 +10,13 @@ import re
 from collections.abc import Collection
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import SETTLING_SECONDS, Pod
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import configuration_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import contains, only
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, network_ranges
+from ...cluster.workloads import SETTLING_SECONDS, Pod
+from ...felix.detect.sources import configuration_of
+from ...netfilter.kernel.backend import LEGACY_SUFFIX
+from ...trace.model.ranges import contains, only
+from ...trace.model.routing import UNICAST
+from ...trace.model.values import address_number, network_ranges
+from ..view import NodeView
 
 #: In nftables, the name of a chain begins with that of the iptables table.
 _calico_chain = re.compile(r"(?:(?:filter|mangle|raw|nat)-)?(cali-.*)").fullmatch

@@ -9,14 +9,14 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.calico_pods import calico_name, pod_title
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import NOTE, Code
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets, Step
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, only
+from ...finding import NOTE, Code
+from ...messages import one_line
+from ...trace.evaluate.connection import Exchange
+from ...trace.model.packets import Packets, Step
+from ...trace.model.ranges import Ranges, only
+from ..cause import Cause
+from ..view import NodeView
+from .calico_pods import calico_name, pod_title
 
 NETWORK_POLICY = Code(
     "network-policy", NOTE, "a network policy denies the clients that were traced. `explain` checks a particular pod",

@@ -15,8 +15,8 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import NETWORK_POLICY, Policy
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.selector import selects
+from ...cluster.workloads import NETWORK_POLICY, Policy
+from ...felix.detect.selector import selects
 
 _NAMESPACE, _ORCHESTRATOR = "projectcalico.org/namespace", "projectcalico.org/orchestrator"
 #: Calico gives each pod the labels of its namespace with this prefix.

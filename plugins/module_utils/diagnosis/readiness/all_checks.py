@@ -7,8 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import MissingKindError
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness import (
+from ...cluster.kinds import MissingKindError
+from ...finding import UNKNOWN, Code, Destination, Finding
+from ...netfilter.errors import reason_of
+from . import (
     calico,
     felix_crash,
     invalid_packets,
@@ -20,9 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness 
     traffic,
     versions,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import Switch, not_checked
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Code, Destination, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import reason_of
+from .switch import Switch, not_checked
 
 SERVICES = Code("services", UNKNOWN, "the cluster file lacks a kind of objects, so no service was checked",
                 "Export all objects")

@@ -7,17 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import node_name_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
-    SwitchCheck,
-    not_checked,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.nftables_mode import nftables_mode
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import (
-    IPTABLES,
-    IPVS,
-)
+from ...cluster.input import node_name_of
+from ...felix.detect.nftables_mode import nftables_mode
+from ...finding import WARNING, Code, Finding
+from ...kube_proxy.options import IPTABLES, IPVS
+from .switch import SwitchCheck, not_checked
 
 #: An installer overrides the FelixConfiguration.
 _CALICO_ACTIONS = {

@@ -10,21 +10,17 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import node_name_of
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import kinds_read
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import Switch, SwitchCheck
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import Configuration, configuration_of
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool, read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import (
-    NEWEST,
-    calico_version,
-    supported_version,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, IPVS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
+from ...cluster.input import node_name_of
+from ...cluster.kinds import kinds_read
+from ...felix.detect.sources import Configuration, configuration_of
+from ...felix.ip_pools import Pool, read_pools
+from ...felix.versions import NEWEST, calico_version, supported_version
+from ...finding import WARNING, Code, Finding
+from ...kube_proxy.options import IPTABLES, IPVS
+from ...netfilter.kernel.programs import FELIX_PROGRAMS
+from ...netfilter.model import IPV4
+from ...netfilter.rules.addresses import parse_address
+from .switch import Switch, SwitchCheck
 
 NESTED_POOLS = Code(
     "calico_nested_pools", WARNING, "an IP pool lies inside another one. Felix 3.32.1 crashes on that in its nftables "

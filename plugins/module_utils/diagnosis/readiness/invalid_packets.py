@@ -7,19 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
-    SwitchCheck,
-    not_checked,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.versions import kernel_version
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import (
-    packet_counters,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import (
-    IPTABLES,
-    ProxyOptions,
-)
+from ...finding import WARNING, Code, Finding
+from ...kube_proxy.detect.running import packet_counters
+from ...kube_proxy.options import IPTABLES, ProxyOptions
+from .switch import SwitchCheck, not_checked
+from .versions import kernel_version
 
 #: Connection tracking of older kernels takes some valid packets for invalid ones.
 _RIGHT_STATES = (6, 1)

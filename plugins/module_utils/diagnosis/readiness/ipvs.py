@@ -11,26 +11,17 @@ import re
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
-    Switch,
-    SwitchCheck,
-    at,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.desired import ipvs_ports
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import (
-    IPVS,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.topology import select_endpoints
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import split_key
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    parse_address,
-    parse_network,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
+from ...finding import WARNING, Code, Finding
+from ...kube_proxy.ipvs.desired import ipvs_ports
+from ...kube_proxy.ipvs.names import IPVS_INTERFACE
+from ...kube_proxy.options import IPVS
+from ...kube_proxy.topology import select_endpoints
+from ...messages import one_line
+from ...netfilter.ipvs import split_key
+from ...netfilter.kernel.programs import node_path
+from ...netfilter.rules.addresses import parse_address, parse_network
+from ...node_state.parts.network import NETWORK
+from .switch import Switch, SwitchCheck, at
 
 #: Of files with the same name, systemd reads only that in the last of these directories.
 _SYSCTL_FOLDERS = ("/lib/sysctl.d", "/usr/lib/sysctl.d", "/usr/local/lib/sysctl.d", "/etc/sysctl.d")

@@ -11,38 +11,31 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.all_rules import read_all_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import Cause
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.clients import OUTSIDE, PODS, Client, find_clients
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED, NO_ROUTE
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import CLUSTER_IP
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.ipvs_view import IpvsView
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.judge import judge
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.nftables_view import NftablesView
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.policies.denial import NETWORK_POLICY
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
-    Switch,
-    SwitchCheck,
-    at,
-    not_checked,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.traffic import FIREWALL, reply_findings
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.view import NodeView, pool_networks
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    family_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import NETWORK
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import connect, sender
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
+from ...finding import WARNING, Code, Finding
+from ...kube_proxy.ipvs.names import IPVS_INTERFACE
+from ...kube_proxy.options import IPVS
+from ...netfilter.errors import NetfilterError
+from ...netfilter.rules.addresses import family_of
+from ...node_state.parts.network import NETWORK
+from ...node_state.state import NodeState
+from ...trace.evaluate.connection import connect, sender
+from ...trace.evaluate.rule_set import RuleSet
+from ...trace.model.host import Addresses
+from ...trace.model.packets import Branch
+from ...trace.model.ranges import ANY, single
+from ...trace.model.routing import Routing
+from ..all_rules import read_all_rules
+from ..cause import Cause
+from ..clients import OUTSIDE, PODS, Client, find_clients
+from ..drops import BLOCKED, NO_ROUTE
+from ..frontends import CLUSTER_IP
+from ..ipvs_view import IpvsView
+from ..judge import judge
+from ..nftables_view import NftablesView
+from ..policies.denial import NETWORK_POLICY
+from ..view import NodeView, pool_networks
+from .switch import Switch, SwitchCheck, at, not_checked
+from .traffic import FIREWALL, reply_findings
 
 ROUTE = Code("route", WARNING, "from IPVS mode: service addresses are no longer local, so processes on the node need a "
              "route to them", "Add a route that covers this address, such as a default route")

@@ -8,24 +8,17 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import suppress
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
-    Switch,
-    SwitchCheck,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy, last_sync
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import (
-    IPTABLES,
-    IPVS,
-    NFTABLES,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import ToolError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import tables_of_newer_nft
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import run_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_sources import NODE, tool_sources
+from ...finding import WARNING, Code, Finding
+from ...kube_proxy.detect.running import ask_proxy, last_sync
+from ...kube_proxy.nftables.names import TABLE
+from ...kube_proxy.options import IPTABLES, IPVS, NFTABLES
+from ...messages import one_line
+from ...netfilter.errors import ToolError
+from ...netfilter.kernel.nft import tables_of_newer_nft
+from ...netfilter.kernel.process import run_tool
+from ...netfilter.kernel.programs import PROXY_PROGRAMS
+from ...netfilter.kernel.tool_sources import NODE, tool_sources
+from .switch import Switch, SwitchCheck
 
 NFT_CRASH = Code(
     "nft_crash", WARNING, "nft 1.1.2 or later has written a set, in any table, that crashes the nft 1.0.6 in "

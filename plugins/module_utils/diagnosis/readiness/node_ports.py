@@ -12,28 +12,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
-    Switch,
-    SwitchCheck,
-    at,
-    not_checked,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import packet_counters
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import with_defaults
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import (
-    IPTABLES,
-    IPVS,
-    PRIMARY,
-    ProxyOptions,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    family_of,
-    is_loopback,
-    parse_address,
-)
+from ...finding import WARNING, Code, Finding
+from ...kube_proxy.detect.running import packet_counters
+from ...kube_proxy.nftables.desired import with_defaults
+from ...kube_proxy.objects.services import ServicePort
+from ...kube_proxy.options import IPTABLES, IPVS, PRIMARY, ProxyOptions
+from ...netfilter.model import IPV4
+from ...netfilter.rules.addresses import family_of, is_loopback, parse_address
+from .switch import Switch, SwitchCheck, at, not_checked
 
 _LOOPBACK = "127.0.0.1"
 #: The beginnings of addresses that only hosts on the same link can use.

@@ -7,18 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
-    Switch,
-    SwitchCheck,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import (
-    IPTABLES,
-    IPVS,
-    NFTABLES,
-)
+from ...finding import WARNING, Code, Finding
+from ...kube_proxy.iptables import chain_names
+from ...kube_proxy.nftables.names import TABLE
+from ...kube_proxy.options import IPTABLES, IPVS, NFTABLES
+from .switch import Switch, SwitchCheck
 
 STALE_RULES = Code("stale_rules", WARNING, "rules of two modes are active",
                    "Restart kube-proxy, or apply the rules of this collection again. Both delete them")

@@ -10,15 +10,15 @@ from dataclasses import replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import UNKNOWN, Code, Destination, Finding, text_of
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import cluster_for, options_for
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import ServicePorts, service_ports
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ...finding import UNKNOWN, Code, Destination, Finding, text_of
+from ...kube_proxy.arguments import ProxyParams
+from ...kube_proxy.module import cluster_for, options_for
+from ...kube_proxy.objects.cluster import Cluster
+from ...kube_proxy.objects.services import ServicePort
+from ...kube_proxy.options import ProxyOptions
+from ...kube_proxy.service_ports import ServicePorts, service_ports
+from ...kube_proxy.versions import PROXY_VERSIONS
+from ...reconcile.context import RunContext
 
 #: The first version with a stable nftables mode.
 FIRST_VERSION = next(name for name, version in PROXY_VERSIONS.items() if version.nftables_mode)

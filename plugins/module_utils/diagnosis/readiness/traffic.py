@@ -12,57 +12,32 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.frontends import NODE_PORT, Frontend, frontends_of
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.node_ports import accepting_addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
-    Switch,
-    SwitchCheck,
-    at,
-    not_checked,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import (
-    absent_state,
-    desired_state,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_table
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import (
-    IPTABLES,
-    ProxyOptions,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import ServicePorts
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState, Table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import (
-    EMPTY_TABLE,
-    chains_after,
-    plan_family,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import native_parts
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.affected import Destination
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classes import Shares
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.difference import (
-    TrafficChange,
-    compare_destination,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effects import (
-    DROPPED,
-    REFUSED,
-    REJECTED,
-    UNTRANSLATED,
-    effects,
-    result_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import STATES, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import complement, single, subtract
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, protocol_number
+from ...finding import WARNING, Code, Finding
+from ...kube_proxy.iptables.desired import absent_state, desired_state
+from ...kube_proxy.nftables.desired import desired_table
+from ...kube_proxy.nftables.names import TABLE
+from ...kube_proxy.objects.cluster import Cluster
+from ...kube_proxy.objects.services import ServicePort
+from ...kube_proxy.options import IPTABLES, ProxyOptions
+from ...kube_proxy.service_ports import ServicePorts
+from ...netfilter.errors import NetfilterError
+from ...netfilter.model import DesiredState, Table
+from ...netfilter.plan.tables import EMPTY_TABLE, chains_after, plan_family
+from ...reconcile.node_rules import native_parts
+from ...trace.compare.affected import Destination
+from ...trace.compare.classes import Shares
+from ...trace.compare.difference import TrafficChange, compare_destination
+from ...trace.compare.effects import DROPPED, REFUSED, REJECTED, UNTRANSLATED, effects, result_of
+from ...trace.evaluate.path import trace
+from ...trace.evaluate.rule_set import RuleSet
+from ...trace.model.host import Addresses
+from ...trace.model.packets import STATES, Packets
+from ...trace.model.ranges import complement, single, subtract
+from ...trace.model.rules import ACCEPT
+from ...trace.model.values import network_ranges, protocol_number
+from ..frontends import NODE_PORT, Frontend, frontends_of
+from .node_ports import accepting_addresses
+from .switch import Switch, SwitchCheck, at, not_checked
 
 _ALL_ADDRESSES = ("0.0.0.0/0", "::/0")
 _HEALTH_CHECK = "health check node port"

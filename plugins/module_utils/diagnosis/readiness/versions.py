@@ -9,21 +9,14 @@ import os
 import re
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.switch import (
-    FIRST_VERSION,
-    Switch,
-    SwitchCheck,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import (
-    IPTABLES,
-    IPVS,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import tool_version
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import OLDEST_NFT
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_sources import tool_sources
+from ...finding import WARNING, Code, Finding
+from ...kube_proxy.options import IPTABLES, IPVS
+from ...kube_proxy.versions import PROXY_VERSIONS
+from ...netfilter.kernel.iptables import tool_version
+from ...netfilter.kernel.nft import OLDEST_NFT
+from ...netfilter.kernel.process import find_tool
+from ...netfilter.kernel.tool_sources import tool_sources
+from .switch import FIRST_VERSION, Switch, SwitchCheck
 
 #: kube-proxy does not start in nftables mode on older kernels.
 _KERNEL = (5, 13)

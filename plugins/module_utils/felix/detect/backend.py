@@ -9,10 +9,10 @@ import re
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import configuration_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ...netfilter.kernel.programs import FELIX_PROGRAMS
+from ...netfilter.rules.save_format import Dump
+from ...node_state.state import NodeState
+from .sources import configuration_of
 
 _programmed_interfaces = re.compile(r"\n:cali-tw-(\S+)").findall
 

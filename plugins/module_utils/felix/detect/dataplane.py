@@ -13,24 +13,20 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import (
-    Presence,
-    in_iptables,
-    in_nftables,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import Setting
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import IPTABLES, NFTABLES, CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import has_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import DataplanePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
+from ...netfilter.errors import BackendError
+from ...netfilter.kernel.nft import has_rules
+from ...netfilter.kernel.programs import FELIX_PROGRAMS
+from ...netfilter.model import FAMILIES, IPV4
+from ...netfilter.nftables.model import NFT_FAMILIES
+from ...node_state.state import NodeState
+from ...reconcile.context import RunContext
+from ...reconcile.dataplane import DataplanePlan
+from ...reconcile.definition import EarlierRuns
+from .. import names
+from ..desired import ManagerRules
+from ..options import IPTABLES, NFTABLES, CalicoOptions
+from .rules_on_node import Presence, in_iptables, in_nftables
+from .sources import Setting
 
 _RULES = "rules on the node"
 _FIXED = {"enabled": NFTABLES, "disabled": IPTABLES}

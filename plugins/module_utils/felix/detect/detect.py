@@ -13,55 +13,27 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
-    cluster_objects,
-    node_name_of,
-    objects_by_kind,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import find_own_node
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.dataplane import (
-    Clues,
-    dataplane_with_rules,
-    detect_dataplane,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.newer import with_newer_version
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import in_nftables, table_error
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import (
-    LOCAL_SOURCES,
-    Configuration,
-    Setting,
-    of_cluster,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import (
-    BPF,
-    METADATA_ADDRESS,
-    METADATA_PORT,
-    NFTABLES,
-    CalicoOptions,
-    FloatingIPOptions,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import Sign
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import (
-    has_rule,
-    options_set_by_task,
-    refuse_lost_options,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import (
-    NEWEST,
-    calico_version,
-    supported_version,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
+from ...cluster.input import cluster_objects, node_name_of, objects_by_kind
+from ...cluster.own_node import find_own_node
+from ...messages import short_repr
+from ...netfilter.errors import BackendError
+from ...netfilter.kernel.programs import FELIX_PROGRAMS
+from ...netfilter.model import FAMILIES, IPV4
+from ...netfilter.rules.addresses import family_of
+from ...node_state.state import NodeState
+from ...reconcile.context import RunContext
+from ...reconcile.definition import Detection, EarlierRuns
+from .. import names
+from ..desired import ManagerRules
+from ..ip_pools import read_pools
+from ..options import BPF, METADATA_ADDRESS, METADATA_PORT, NFTABLES, CalicoOptions, FloatingIPOptions
+from ..parameter import Sign
+from ..unread import has_rule, options_set_by_task, refuse_lost_options
+from ..versions import NEWEST, calico_version, supported_version
+from .dataplane import Clues, dataplane_with_rules, detect_dataplane
+from .newer import with_newer_version
+from .rules_on_node import in_nftables, table_error
+from .sources import LOCAL_SOURCES, Configuration, Setting, of_cluster
 
 #: kube-proxy creates this interface in IPVS mode.
 _IPVS_INTERFACE = "kube-ipvs0"

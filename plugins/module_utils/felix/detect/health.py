@@ -12,10 +12,10 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import Configuration, configuration_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ...netfilter.kernel.programs import FELIX_PROGRAMS
+from ...node_state.part import Part
+from ...node_state.state import NodeState
+from .sources import Configuration, configuration_of
 
 READY, NOT_READY, SILENT, CLOSED = "ready", "not ready", "silent", "closed"
 #: Where Felix answers, by the parameter healthHost.

@@ -9,12 +9,12 @@ import re
 from dataclasses import replace
 from typing import TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import NEWEST, minor_release
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.newer import NOT_RECORDED, NewerVersion
+from ...messages import short_repr
+from ...reconcile.definition import Detection
+from ...reconcile.newer import NOT_RECORDED, NewerVersion
+from .. import names
+from ..options import CalicoOptions
+from ..versions import NEWEST, minor_release
 
 #: The newest version that has recordings in nftables. In iptables, it is ``NEWEST``.
 _RECORDED_IN_NFTABLES = "3.32"

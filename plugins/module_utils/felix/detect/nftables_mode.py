@@ -8,14 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.sources import (
-    LOCAL_SOURCES,
-    Configuration,
-    of_cluster,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.versions import calico_version, supported_version
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import FELIX_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ...netfilter.kernel.programs import FELIX_PROGRAMS
+from ...node_state.state import NodeState
+from ..versions import calico_version, supported_version
+from .sources import LOCAL_SOURCES, Configuration, of_cluster
 
 
 def configured_mode(configuration: Configuration) -> str:

@@ -9,13 +9,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ...netfilter.errors import BackendError, NetfilterError
+from ...netfilter.model import FAMILIES
+from ...netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ...node_state.state import NodeState
+from ...reconcile.context import RunContext
+from .. import names
+from ..desired import ManagerRules
 
 #: Felix always has these chains in the table filter, and no module creates them.
 _ONLY_FELIX = ("cali-INPUT", "cali-OUTPUT")

@@ -10,17 +10,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import FieldReader, KubernetesObject
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.selector import selects
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import check_calico_api
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import PARAMETERS
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    FELIX_PROGRAMS,
-    OtherProgram,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ...cluster.fields import FieldReader, KubernetesObject
+from ...messages import short_repr
+from ...netfilter.kernel.programs import FELIX_PROGRAMS, OtherProgram
+from ...node_state.part import Part
+from ...node_state.state import NodeState
+from ..fields import check_calico_api
+from ..options import PARAMETERS
+from .selector import selects
 
 _VARIABLE = "felix_"
 _CONFIG_FILE = "etc/calico/felix.cfg"

@@ -14,17 +14,11 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.kind import (
-    Contents,
-    EntryKind,
-    Options,
-    of_families,
-    with_entries,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.runtime_files import read_runtime_file, write_runtime_file
+from ...cluster.input import cluster_objects
+from ...netfilter.errors import NetfilterError
+from ...netfilter.model import FAMILIES
+from ...runtime_files import read_runtime_file, write_runtime_file
+from .kind import Contents, EntryKind, Options, of_families, with_entries
 
 
 @dataclass(frozen=True)

@@ -12,14 +12,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.earlier import EarlierEntries
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.kind import (
-    Contents,
-    EntryKind,
-    Options,
-    with_entries,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.listing import Listing, rendered_listing
+from .earlier import EarlierEntries
+from .kind import Contents, EntryKind, Options, with_entries
+from .listing import Listing, rendered_listing
 
 
 class ExistingEntries(NamedTuple):

@@ -9,10 +9,10 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Generic, NamedTuple, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.listing import Listing
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import EntryOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ...netfilter.model import IPV4, IPV6
+from ..desired import ManagerRules
+from ..options import EntryOptions
+from .listing import Listing
 
 #: Items of the module's inline list, by the address or network that identifies them. Several items can have one key.
 Entries = dict[str, list[Any]]

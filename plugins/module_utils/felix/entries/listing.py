@@ -9,22 +9,19 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.rules_on_node import (
-    nftables_tables,
-    table_error,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import IptablesSyntax, split_id
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.rules import NftablesSyntax
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.state import render_part
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.shared_chains import METADATA_SERVER
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_counts
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ...netfilter.errors import BackendError, NetfilterError
+from ...netfilter.model import FAMILIES
+from ...netfilter.nftables.spelling import without_counts
+from ...netfilter.rules.text import target_of
+from ...reconcile.context import RunContext
+from .. import names
+from ..desired import ManagerRules
+from ..detect.rules_on_node import nftables_tables, table_error
+from ..iptables.rules import IptablesSyntax, split_id
+from ..nftables.rules import NftablesSyntax
+from ..nftables.state import render_part
+from ..options import CalicoOptions
+from ..shared_chains import METADATA_SERVER
 
 _METADATA_ADDRESS = METADATA_SERVER.partition("/")[0]
 _SET_IDS = (names.MASQ_POOLS, names.NETWORK_POOLS, names.ALL_POOLS, names.ALL_HOSTS)

@@ -11,39 +11,20 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Any, Generic
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.detect.detect import detect
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.earlier import earlier_entries, record_entries
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.existing import (
-    ExistingEntries,
-    existing_entries,
-    listing_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.kind import (
-    Entries,
-    EntryKind,
-    Options,
-    family_of_key,
-    of_families,
-    with_entries,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.listing import (
-    Listing,
-    iptables_listing,
-    nftables_listing,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import APPEND, BPF, IPTABLES, NFTABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import first_names, one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import (
-    Detection,
-    EarlierRuns,
-    ModuleDefinition,
-)
+from ...messages import first_names, one_line
+from ...netfilter.errors import NetfilterError
+from ...netfilter.model import FAMILIES
+from ...option_table import AUTO
+from ...reconcile.context import RunContext
+from ...reconcile.definition import Detection, EarlierRuns, ModuleDefinition
+from .. import names
+from ..desired import ManagerRules
+from ..detect.detect import detect
+from ..options import APPEND, BPF, IPTABLES, NFTABLES
+from .earlier import earlier_entries, record_entries
+from .existing import ExistingEntries, existing_entries, listing_of
+from .kind import Entries, EntryKind, Options, family_of_key, of_families, with_entries
+from .listing import Listing, iptables_listing, nftables_listing
 
 _KEPT = "other entries on the node"
 #: What the other entries have counts more than these sources. The task and Felix's configuration count most.

@@ -12,23 +12,15 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names, shared_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules, RuleChain
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.objects import FloatingIP
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import FloatingIPOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
-    DESTINATION,
-    SOURCE,
-    Address,
-    Dnat,
-    Rule,
-    Snat,
-    jump,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, DesiredState, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.model import IPV4, DesiredState, Tables
+from ...netfilter.nftables.model import NftChain, NftTable
+from ...netfilter.rules.addresses import BITS
+from .. import names, shared_chains
+from ..desired import ManagerRules, RuleChain
+from ..options import FloatingIPOptions
+from ..rule import DESTINATION, SOURCE, Address, Dnat, Rule, Snat, jump
+from .objects import FloatingIP
 
 _OWNED_CHAINS = frozenset((names.FIP_DNAT, names.FIP_SNAT))
 

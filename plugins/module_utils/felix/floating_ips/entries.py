@@ -10,26 +10,15 @@ from collections.abc import Sequence
 from itertools import chain
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
-    inline_mistakes,
-    node_name_of,
-    objects_by_kind,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.kind import Contents, Entries, EntryKind
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.listing import Listing
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
-    absent_rules,
-    desired_rules,
-    mappings_in,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.objects import (
-    read_endpoints,
-    read_mappings,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import BPF, FloatingIPOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import first_names
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
+from ...cluster.input import inline_mistakes, node_name_of, objects_by_kind
+from ...messages import first_names
+from ...netfilter.rules.addresses import parse_address
+from .. import names
+from ..entries.kind import Contents, Entries, EntryKind
+from ..entries.listing import Listing
+from ..options import BPF, FloatingIPOptions
+from .chains import absent_rules, desired_rules, mappings_in
+from .objects import read_endpoints, read_mappings
 
 # These read the rules of both dataplanes.
 _hairpin = re.compile(r"(?:-s|saddr) ([0-9a-f.:]+)[/ ].* (?:--to-source|snat to) ([0-9a-f.:]+)(?: |$)").search

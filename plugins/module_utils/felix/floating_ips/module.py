@@ -10,34 +10,19 @@ from dataclasses import replace
 from itertools import chain
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
-    ClusterFile,
-    inline_mistakes,
-    node_name_of,
-    objects_by_kind,
-    read_input,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import WORKLOAD_KINDS
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.definition import calico_module
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.chains import (
-    absent_rules,
-    desired_rules,
-    stale_flows,
-    stale_table_flows,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.floating_ips.objects import (
-    node_address_warnings,
-    read_endpoints,
-    read_mappings,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import FIP_SNAT
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import FloatingIPOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import Sign
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import refuse_loss
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
+from ...cluster.input import ClusterFile, inline_mistakes, node_name_of, objects_by_kind, read_input
+from ...cluster.kinds import WORKLOAD_KINDS
+from ...reconcile.context import RunContext
+from ...reconcile.definition import Detection
+from ..definition import calico_module
+from ..desired import ManagerRules
+from ..module import Manager
+from ..names import FIP_SNAT
+from ..options import FloatingIPOptions
+from ..parameter import Sign
+from ..unread import refuse_loss
+from .chains import absent_rules, desired_rules, stale_flows, stale_table_flows
+from .objects import node_address_warnings, read_endpoints, read_mappings
 
 
 def read_manager(options: FloatingIPOptions, objects: Sequence[Any] | None, context: RunContext) -> Manager:

@@ -9,19 +9,11 @@ import json
 from collections.abc import Collection, Iterable, Iterator
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import (
-    FieldReader,
-    KubernetesObject,
-    flatten_lists,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import read_address, read_objects
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    Address,
-    parse_address,
-    parse_network,
-)
+from ...cluster.fields import FieldReader, KubernetesObject, flatten_lists
+from ...cluster.kept_fields import FLOATING_IPS_ANNOTATION
+from ...messages import one_line
+from ...netfilter.rules.addresses import Address, parse_address, parse_network
+from ..fields import read_address, read_objects
 
 _POD_IPS = "cni.projectcalico.org/podIPs"
 _POD_IP = "cni.projectcalico.org/podIP"

@@ -7,25 +7,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import AddressSet, ManagerRules, RuleChain
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.objects import read_addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import HostIPOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
-    DESTINATION,
-    DROP,
-    IN,
-    RETURN,
-    Call,
-    Established,
-    InSet,
-    Interface,
-    Ports,
-    Protocol,
-    Rule,
-    SetMark,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.values import port_range
+from .. import names
+from ..desired import AddressSet, ManagerRules, RuleChain
+from ..options import HostIPOptions
+from ..rule import DESTINATION, DROP, IN, RETURN, Call, Established, InSet, Interface, Ports, Protocol, Rule, SetMark
+from ..values import port_range
+from .objects import read_addresses
 
 _OWNED_CHAINS = frozenset((names.FORWARD_CHECK, names.SET_ENDPOINT_MARK))
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.definition import calico_module
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.host_ips.chains import absent_rules, desired_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import HostIPOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ...reconcile.context import RunContext
+from ..definition import calico_module
+from ..module import Manager
+from ..options import HostIPOptions
+from .chains import absent_rules, desired_rules
 
 
 def read_manager(options: HostIPOptions, _objects: Sequence[Any] | None, context: RunContext) -> Manager:

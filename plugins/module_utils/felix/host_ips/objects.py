@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
+from ...messages import one_line, short_repr
+from ...netfilter.rules.addresses import parse_address
 
 
 def read_addresses(addresses: Iterable[tuple[str, str]], family: str) -> Iterator[tuple[str, str]]:

@@ -8,9 +8,11 @@ from __future__ import annotations
 import re
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import INSERT
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
+from ...netfilter.model import APPEND, HEAD, IPV4, LAST
+from ...netfilter.rules.text import quote, target_of
+from .. import names
+from ..options import INSERT
+from ..rule import (
     IN,
     REJECT,
     SOURCE,
@@ -30,10 +32,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
     Snat,
     Verdict,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.shared_chains import METADATA_SERVER
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.syntax import Syntax
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import APPEND, HEAD, IPV4, LAST
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import quote, target_of
+from ..shared_chains import METADATA_SERVER
+from ..syntax import Syntax
 
 _id = re.compile(r'(?:^|(?<= ))-m comment --comment (?:"cali:([A-Za-z0-9_-]+)"|cali:([A-Za-z0-9_-]+))(?: |$)')
 #: The options that iptables-save prints before the comments.

@@ -7,16 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import AddressSet, ManagerRules, RuleChain
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.iptables.rules import IptablesSyntax
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import Rule
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    Chain,
-    DesiredSet,
-    DesiredState,
-    DesiredTable,
-)
+from ...netfilter.model import Chain, DesiredSet, DesiredState, DesiredTable
+from ..desired import AddressSet, ManagerRules, RuleChain
+from ..options import CalicoOptions
+from ..rule import Rule
+from .rules import IptablesSyntax
 
 
 def render_state(rules: ManagerRules, options: CalicoOptions | None = None) -> DesiredState:

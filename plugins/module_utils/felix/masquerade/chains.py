@@ -10,33 +10,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names, shared_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import (
-    AddressSet,
-    ManagerRules,
-    RuleChain,
-    net_set,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import MasqueradeOptions, NatOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
-    DESTINATION,
-    OUT,
-    RETURN,
-    SOURCE,
-    InSet,
-    Interface,
-    Marked,
-    Match,
-    Ports,
-    Protocol,
-    Rule,
-    Snat,
-    jump,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Network
+from ...messages import short_repr
+from ...netfilter.model import IPV4
+from ...netfilter.rules.addresses import Network
+from .. import names, shared_chains
+from ..desired import AddressSet, ManagerRules, RuleChain, net_set
+from ..ip_pools import Pool
+from ..options import MasqueradeOptions, NatOptions
+from ..rule import DESTINATION, OUT, RETURN, SOURCE, InSet, Interface, Marked, Match, Ports, Protocol, Rule, Snat, jump
 
 _OWNED_CHAINS = frozenset((names.NAT_OUTGOING,))
 _OWNED_SET_IDS = (names.MASQ_POOLS, names.NETWORK_POOLS, names.ALL_POOLS)

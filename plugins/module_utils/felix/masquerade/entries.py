@@ -9,18 +9,18 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import inline_mistakes, objects_by_kind
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.kind import Contents, EntryKind
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.listing import Listing
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import overlap
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import Pool, read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.chains import absent_rules, desired_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.objects import read_hosts
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import BPF, POOLS_AND_HOSTS, MasqueradeOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Network
+from ...cluster.input import inline_mistakes, objects_by_kind
+from ...netfilter.model import IPV4
+from ...netfilter.rules.addresses import Network
+from .. import names
+from ..desired import ManagerRules
+from ..entries.kind import Contents, EntryKind
+from ..entries.listing import Listing
+from ..fields import overlap
+from ..ip_pools import Pool, read_pools
+from ..options import BPF, POOLS_AND_HOSTS, MasqueradeOptions
+from .chains import absent_rules, desired_rules
+from .objects import read_hosts
 
 #: The newest version whose set of pools has the id ``ALL_POOLS``.
 _WITH_ALL_POOLS = "3.32.0"

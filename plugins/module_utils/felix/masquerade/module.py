@@ -9,31 +9,22 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
-    ClusterFile,
-    inline_mistakes,
-    objects_by_kind,
-    read_input,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import (
-    MissingKindError,
-    describe_missing,
-    kinds_read,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.definition import calico_module
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import as_member
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.chains import absent_rules, desired_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.masquerade.objects import read_hosts
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import POOLS_AND_HOSTS, MasqueradeOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import Sign
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import has_rule, refuse_loss, set_members
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
+from ...cluster.input import ClusterFile, inline_mistakes, objects_by_kind, read_input
+from ...cluster.kinds import MissingKindError, describe_missing, kinds_read
+from ...netfilter.model import IPV4
+from ...reconcile.context import RunContext
+from ...reconcile.definition import Detection
+from .. import names
+from ..definition import calico_module
+from ..desired import ManagerRules
+from ..fields import as_member
+from ..ip_pools import read_pools
+from ..module import Manager
+from ..options import POOLS_AND_HOSTS, MasqueradeOptions
+from ..parameter import Sign
+from ..unread import has_rule, refuse_loss, set_members
+from .chains import absent_rules, desired_rules
+from .objects import read_hosts
 
 _NO_MASQUERADING = "This run would stop all masquerading"
 

@@ -9,8 +9,12 @@ import re
 import socket
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
+from ...messages import short_repr
+from ...netfilter.model import HEAD, LAST
+from ...netfilter.nftables.model import NFT_FAMILIES
+from ...netfilter.rules.addresses import BITS
+from .. import names
+from ..rule import (
     Action,
     Address,
     Call,
@@ -26,12 +30,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.rule import (
     Snat,
     Verdict,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.shared_chains import METADATA_SERVER
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.syntax import Syntax
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import HEAD, LAST
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS
+from ..shared_chains import METADATA_SERVER
+from ..syntax import Syntax
 
 _comment = re.compile(r' comment "(?:cali:([A-Za-z0-9_-]+); ?)?([^"]*)"\Z').search
 _called_chain = re.compile(r"(?:^| )(?:jump|goto) (\S+)\Z").search

@@ -7,18 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import AddressSet, ManagerRules
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import as_member, overlap
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.nftables.rules import NftablesSyntax, listed_address
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import CalicoOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import SET, NftChain, NftSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    BITS,
-    Network,
-    parse_network,
-)
+from ...netfilter.nftables.model import SET, NftChain, NftSet
+from ...netfilter.nftables.part import DesiredPart
+from ...netfilter.rules.addresses import BITS, Network, parse_network
+from .. import names
+from ..desired import AddressSet, ManagerRules
+from ..fields import as_member, overlap
+from ..options import CalicoOptions
+from .rules import NftablesSyntax, listed_address
 
 #: The priority of the base chain that leads to each shared chain.
 _PRIORITIES = {names.PREROUTING: -100, names.OUTPUT: 110, names.POSTROUTING: 110, names.FORWARD: 0}

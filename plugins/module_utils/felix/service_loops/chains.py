@@ -11,12 +11,12 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names, rule, shared_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.desired import ManagerRules, RuleChain
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import overlap
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import DISABLED, REJECT, ServiceLoopOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import ServiceCidr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Network
+from ...netfilter.rules.addresses import Network
+from .. import names, rule, shared_chains
+from ..desired import ManagerRules, RuleChain
+from ..fields import overlap
+from ..options import DISABLED, REJECT, ServiceLoopOptions
+from .objects import ServiceCidr
 
 _OWNED_CHAINS = frozenset((names.CIDR_BLOCK,))
 

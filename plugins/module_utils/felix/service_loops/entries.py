@@ -9,20 +9,14 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import inline_mistakes, objects_by_kind
-from ansible_collections.metal.nodenet.plugins.module_utils.felix import names
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.kind import Contents, Entries, EntryKind
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.entries.listing import Listing
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import DROP, REJECT, ServiceLoopOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.chains import (
-    absent_rules,
-    desired_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import (
-    read_bgp_configuration,
-    read_cidrs,
-)
+from ...cluster.input import inline_mistakes, objects_by_kind
+from .. import names
+from ..entries.kind import Contents, Entries, EntryKind
+from ..entries.listing import Listing
+from ..ip_pools import read_pools
+from ..options import DROP, REJECT, ServiceLoopOptions
+from .chains import absent_rules, desired_rules
+from .objects import read_bgp_configuration, read_cidrs
 
 #: This reads the rules of both dataplanes.
 _blocking = re.compile(r"(?:-d|ip6? daddr) ([0-9a-f.:/]+) (?:-j|counter) (drop|reject)\b", re.IGNORECASE).match

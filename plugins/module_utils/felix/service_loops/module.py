@@ -8,31 +8,20 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import (
-    ClusterFile,
-    inline_mistakes,
-    objects_by_kind,
-    read_input,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.definition import calico_module
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import network_of
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.ip_pools import read_pools
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.module import Manager
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.names import CIDR_BLOCK
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.options import DISABLED, ServiceLoopOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.parameter import Sign
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.chains import (
-    absent_rules,
-    desired_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.service_loops.objects import (
-    read_bgp_configuration,
-    read_cidrs,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.unread import refuse_loss
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
+from ...cluster.input import ClusterFile, inline_mistakes, objects_by_kind, read_input
+from ...netfilter.rules.addresses import parse_address
+from ...reconcile.context import RunContext
+from ...reconcile.definition import Detection
+from ..definition import calico_module
+from ..fields import network_of
+from ..ip_pools import read_pools
+from ..module import Manager
+from ..names import CIDR_BLOCK
+from ..options import DISABLED, ServiceLoopOptions
+from ..parameter import Sign
+from ..unread import refuse_loss
+from .chains import absent_rules, desired_rules
+from .objects import read_bgp_configuration, read_cidrs
 
 
 def read_manager(options: ServiceLoopOptions, objects: Sequence[Any] | None, context: RunContext) -> Manager:

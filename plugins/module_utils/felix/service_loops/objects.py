@@ -8,14 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import FieldReader, KubernetesObject
-from ansible_collections.metal.nodenet.plugins.module_utils.felix.fields import (
-    check_calico_api,
-    has_host_bits,
-    read_network,
-    read_objects,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Network
+from ...cluster.fields import FieldReader, KubernetesObject
+from ...netfilter.rules.addresses import Network
+from ..fields import check_calico_api, has_host_bits, read_network, read_objects
 
 _CIDR_LISTS = ("serviceClusterIPs", "serviceExternalIPs", "serviceLoadBalancerIPs")
 #: Calico reads service CIDRs from the BGPConfiguration with this name only.

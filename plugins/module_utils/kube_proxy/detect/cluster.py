@@ -10,20 +10,13 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import PROXY_CONFIG_KEY
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import is_proxy_config
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.configuration import (
-    LOCALHOST_CIDRS,
-    gates_in_configuration,
-    options_in_configuration,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import Source, source_with_version
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, PRIMARY
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    parse_address,
-    parse_network,
-)
+from ...cluster.kept_fields import PROXY_CONFIG_KEY
+from ...cluster.reduce import is_proxy_config
+from ...netfilter.rules.addresses import parse_address, parse_network
+from ..options import IPTABLES, PRIMARY
+from ..versions import PROXY_VERSIONS
+from .configuration import LOCALHOST_CIDRS, gates_in_configuration, options_in_configuration
+from .sources import Source, source_with_version
 
 #: The names of the sources.
 PROXY_CONFIG, NODE_OBJECT = "ConfigMap kube-proxy", "Node object"

@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import GATE_NAMES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ...netfilter.model import IPV4, IPV6
+from ..gates import GATE_NAMES
 
 _MODES = {"ClusterCIDR": "cluster_cidr", "NodeCIDR": "node_cidr", "BridgeInterface": "bridge_interface",
           "InterfaceNamePrefix": "interface_prefix"}

@@ -13,22 +13,25 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects, node_name_of
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import find_own_node
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Message
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import FEATURE_GATES, ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
-    NODE_OBJECT,
-    PROXY_CONFIG,
-    add_cluster,
-    configured_mode,
-    node_addresses,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.gates import with_gates
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.localhost import detect_gate
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.newer import with_newer_version
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
+from ...cluster.input import cluster_objects, node_name_of
+from ...cluster.own_node import find_own_node
+from ...finding import WARNING, Code, Message
+from ...netfilter.kernel.programs import PROXY_PROGRAMS
+from ...node_state.state import NodeState
+from ...option_table import AUTO
+from ...reconcile.context import RunContext
+from ...reconcile.definition import Detection, EarlierRuns
+from ..arguments import FEATURE_GATES, ProxyParams
+from ..mode import WritableMode
+from ..modes import DEFAULT_MODE, WRITABLE_MODES, mode_named, mode_of_rules
+from ..options import IPTABLES, MODES, PRIMARY
+from ..versions import PROXY_VERSIONS
+from .cluster import NODE_OBJECT, PROXY_CONFIG, add_cluster, configured_mode, node_addresses
+from .gates import with_gates
+from .localhost import detect_gate
+from .newer import with_newer_version
+from .running import ask_proxy
+from .sources import (
     DEFAULTS,
     LAST_APPLIED,
     LAYOUT,
@@ -40,20 +43,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.so
     open_options,
     source_with_version,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import WritableMode
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import (
-    DEFAULT_MODE,
-    WRITABLE_MODES,
-    mode_named,
-    mode_of_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, MODES, PRIMARY
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
 
 PROXY_SILENT = Code("proxy-silent", WARNING, "kube-proxy does not answer on its metrics address",
                     "Check whether kube-proxy hangs")

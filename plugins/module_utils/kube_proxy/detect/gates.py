@@ -15,29 +15,16 @@ from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import FEATURE_GATES, ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
-    PROXY_CONFIG,
-    configured_gates,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
-    LAST_APPLIED,
-    RUNNING,
-    Source,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import (
-    GATE_NAMES,
-    GATES,
-    LOCALHOST_GATE,
-    gate_value,
-    is_on_by_default,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS, ProxyVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
+from ...cluster.input import cluster_objects
+from ...messages import short_repr
+from ...reconcile.context import RunContext
+from ...reconcile.definition import Detection, EarlierRuns
+from ..arguments import FEATURE_GATES, ProxyParams
+from ..gates import GATE_NAMES, GATES, LOCALHOST_GATE, gate_value, is_on_by_default
+from ..versions import PROXY_VERSIONS, ProxyVersion
+from .cluster import PROXY_CONFIG, configured_gates
+from .running import ask_proxy
+from .sources import LAST_APPLIED, RUNNING, Source
 
 _SWITCHES = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 

@@ -11,38 +11,25 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.input import cluster_objects, node_name_of
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.own_node import find_own_node
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import (
-    add_cluster,
-    configured_mode,
-    node_addresses,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.gates import with_gates
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.newer import with_newer_version
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import (
-    detect_local_of,
-    options_from_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
-    Source,
-    combine,
-    layout_of,
-    open_options,
-    source_with_version,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_INTERFACE, IPVS_SIGN
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import TABLE
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers, split_key
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import host_cidr, parse_address
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection, EarlierRuns
+from ...cluster.input import cluster_objects, node_name_of
+from ...cluster.own_node import find_own_node
+from ...netfilter.ipvs import Servers, split_key
+from ...netfilter.rules.addresses import host_cidr, parse_address
+from ...node_state.state import NodeState
+from ...option_table import AUTO
+from ...reconcile.context import RunContext
+from ...reconcile.definition import Detection, EarlierRuns
+from ..arguments import ProxyParams
+from ..ipvs.names import IPVS_INTERFACE, IPVS_SIGN
+from ..nftables.names import TABLE
+from ..options import IPVS
+from ..versions import PROXY_VERSIONS
+from .cluster import add_cluster, configured_mode, node_addresses
+from .gates import with_gates
+from .newer import with_newer_version
+from .rules import detect_local_of, options_from_rules
+from .running import ask_proxy
+from .sources import Source, combine, layout_of, open_options, source_with_version
 
 _IPVS_DEFAULTS: dict[str, Any] = {"scheduler": ProxyParams.scheduler, "strict_arp": False, "exclude_cidrs": []}
 #: The first minor version that was compared with the real kube-proxy.

@@ -13,20 +13,17 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import configured_gates
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import supported_versions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import LOCALHOST_GATE, gate_value
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import (
-    LOCALHOST_REJECT_PREFIX,
-    TABLE,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
+from ...netfilter.errors import NetfilterError
+from ...node_state.state import NodeState
+from ...reconcile.context import RunContext
+from ..arguments import ProxyParams
+from ..gates import LOCALHOST_GATE, gate_value
+from ..nftables.names import LOCALHOST_REJECT_PREFIX, TABLE
+from ..options import NFTABLES
+from ..versions import PROXY_VERSIONS
+from .cluster import configured_gates
+from .running import ask_proxy
+from .sources import supported_versions
 
 
 def detect_gate(params: ProxyParams, node: NodeState, objects: Sequence[Any], knows_version: bool) -> bool | None:

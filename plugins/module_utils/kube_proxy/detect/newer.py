@@ -9,19 +9,19 @@ import re
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import NEWEST_MINOR, Source
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import port_name_in
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SETS, ipvs_set
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import runs_beside_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, IPVS, NFTABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import PROXY_PROGRAMS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import Detection
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.newer import NOT_RECORDED, NewerVersion
+from ...netfilter.kernel.programs import PROXY_PROGRAMS
+from ...netfilter.model import FAMILIES
+from ...netfilter.rules.text import target_of
+from ...node_state.state import NodeState
+from ...reconcile.definition import Detection
+from ...reconcile.newer import NOT_RECORDED, NewerVersion
+from ..arguments import ProxyParams
+from ..iptables.chain_names import port_name_in
+from ..ipvs.names import IPVS_SETS, ipvs_set
+from ..mode import runs_beside_proxy
+from ..options import IPTABLES, IPVS, NFTABLES
+from ..versions import PROXY_VERSIONS
+from .sources import NEWEST_MINOR, Source
 
 #: The newest minor version that has recordings in each mode.
 _RECORDED = {IPTABLES: 38, NFTABLES: 37, IPVS: 34}

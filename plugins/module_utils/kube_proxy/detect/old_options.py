@@ -8,19 +8,15 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import FEATURE_GATES, ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import ask_proxy
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
-    DEFAULTS,
-    LAYOUT,
-    supported_versions,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import contradicts
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import changed_gates
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import WRITABLE_MODES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import DataplanePlan
+from ...node_state.state import NodeState
+from ...reconcile.dataplane import DataplanePlan
+from ..arguments import FEATURE_GATES, ProxyParams
+from ..differences import contradicts
+from ..gates import changed_gates
+from ..modes import WRITABLE_MODES
+from ..versions import PROXY_VERSIONS
+from .running import ask_proxy
+from .sources import DEFAULTS, LAYOUT, supported_versions
 
 
 def observed_changes(params: ProxyParams, node: NodeState,

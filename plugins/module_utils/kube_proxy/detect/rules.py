@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ...netfilter.model import IPV4, IPV6
+from ..versions import PROXY_VERSIONS
 
 # These patterns begin with a line feed instead of ^: Python finds a literal much faster in many megabytes of text.
 _mark = re.compile(r"\n-A KUBE-MARK-MASQ -j MARK --set-xmark (0x[0-9a-f]+)/").findall

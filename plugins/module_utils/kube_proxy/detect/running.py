@@ -12,19 +12,14 @@ import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing, suppress
+from http.client import HTTPConnection, HTTPException
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.configuration import (
-    gates_in_configuration,
-    options_in_configuration,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.gates import GATES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    PROXY_PROGRAMS,
-    OtherProgram,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ...netfilter.kernel.programs import PROXY_PROGRAMS, OtherProgram
+from ...node_state.part import Part
+from ...node_state.state import NodeState
+from ..gates import GATES
+from .configuration import gates_in_configuration, options_in_configuration
 
 _DEFAULT_ADDRESS = "127.0.0.1:10249"
 #: Where a program answers that listens on all addresses.
@@ -147,8 +142,6 @@ def _configured_address(program: OtherProgram) -> str:
 
 def _get(host: str, port: int, path: str) -> str:
     """Return the body of a response. Raises ``OSError`` without one, and ``LookupError`` if it is no success."""
-    # This import takes long, and nodes without kube-proxy do not need it.
-    from http.client import HTTPConnection, HTTPException
 
     with closing(HTTPConnection(host, port, timeout=_TIMEOUT_SECONDS)) as connection, suppress(HTTPException):
         connection.request("GET", path)

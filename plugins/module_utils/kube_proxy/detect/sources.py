@@ -9,10 +9,10 @@ import re
 from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import FEATURE_GATES, ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.option_table import AUTO
+from ...messages import short_repr
+from ...option_table import AUTO
+from ..arguments import FEATURE_GATES, ProxyParams
+from ..versions import PROXY_VERSIONS
 
 LAYOUT = "layout"
 #: The other detected options, with their defaults. ``gates.py`` finds the feature gates.

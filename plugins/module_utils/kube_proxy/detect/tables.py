@@ -10,14 +10,14 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.configuration import LOCALHOST_CIDRS
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS, ProxyVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.observers import effective_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS
+from ...netfilter.model import IPV4, IPV6
+from ...netfilter.nftables.model import NftChain, NftTable
+from ...netfilter.nftables.observers import effective_rules
+from ...netfilter.rules.addresses import BITS
+from ..nftables import names
+from ..options import PRIMARY
+from ..versions import PROXY_VERSIONS, ProxyVersion
+from .configuration import LOCALHOST_CIDRS
 
 _MARK = re.compile(r"^meta mark & (0x[0-9a-f]+) ")
 #: Masquerading of traffic to cluster IPs: from other sources than pods, or of all traffic.

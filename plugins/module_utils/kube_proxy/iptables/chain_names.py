@@ -11,8 +11,8 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.name_hash import name_hash
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
+from ...netfilter.rules.text import target_of, without_comment
+from ..name_hash import name_hash
 
 SERVICES = "KUBE-SERVICES"
 EXTERNAL_SERVICES = "KUBE-EXTERNAL-SERVICES"

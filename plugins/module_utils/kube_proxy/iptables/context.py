@@ -8,21 +8,14 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.topology import (
-    SelectedEndpoints,
-    select_endpoints,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS, Address
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import (
-    COMMENT_BYTES,
-    clip_comment,
-    quote,
-)
+from ...netfilter.model import IPV4
+from ...netfilter.rules.addresses import BITS, Address
+from ...netfilter.rules.text import COMMENT_BYTES, clip_comment, quote
+from ..objects.endpoint_slices import Endpoint
+from ..objects.services import ServicePort
+from ..options import ProxyOptions
+from ..topology import SelectedEndpoints, select_endpoints
+from . import chain_names
 
 #: With more endpoints in all service ports together, kube-proxy omits the comments of endpoint rules.
 LARGE_CLUSTER = 1000

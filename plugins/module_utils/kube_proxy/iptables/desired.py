@@ -8,48 +8,20 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names, fixed_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.context import (
-    LARGE_CLUSTER,
-    RenderContext,
-    port_chains,
-    render_context,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.frontends import (
-    FrontendRules,
-    add_frontend_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.jumps import (
-    jump_targets,
-    jumps,
-    tolerated_targets,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import (
-    TABLES,
-    atomic_groups,
-    owns,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.service_chains import (
-    add_service_chains,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import (
-    ServicePort,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import (
-    ServicePorts,
-    ports_by_namespace,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    Chain,
-    DesiredState,
-    DesiredTable,
-    Jump,
-)
+from ...finding import Message
+from ...memo import NO_MEMO, Memo
+from ...netfilter.model import Chain, DesiredState, DesiredTable, Jump
+from ..objects.cluster import Cluster
+from ..objects.endpoint_slices import Endpoint
+from ..objects.services import ServicePort
+from ..options import ProxyOptions
+from ..service_ports import ServicePorts, ports_by_namespace
+from . import chain_names, fixed_chains
+from .context import LARGE_CLUSTER, RenderContext, port_chains, render_context
+from .frontends import FrontendRules, add_frontend_rules
+from .jumps import jump_targets, jumps, tolerated_targets
+from .ownership import TABLES, atomic_groups, owns
+from .service_chains import add_service_chains
 
 
 class _Rules(NamedTuple):

@@ -5,10 +5,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import DROP_BIT, ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, Chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import host_cidr, parse_address
+from ...netfilter.model import IPV4, Chain
+from ...netfilter.rules.addresses import host_cidr, parse_address
+from ..options import DROP_BIT, ProxyOptions
+from . import chain_names
 
 _DROP_MARK = hex(1 << DROP_BIT)
 _NODEPORTS_COMMENT = (

@@ -7,12 +7,7 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.context import (
-    PortChains,
-    RenderContext,
-    comment,
-    frontend_match,
-)
+from .context import PortChains, RenderContext, comment, frontend_match
 
 
 class FrontendRules(NamedTuple):

@@ -5,10 +5,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import INSERT, Jump
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ...netfilter.model import INSERT, Jump
+from ...netfilter.rules.text import target_of
+from ..options import ProxyOptions
+from . import chain_names
 
 
 def _jump(parent: str, target: str, comment: str = "", new_only: bool = False) -> Jump:

@@ -8,49 +8,35 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.arguments import ProxyParams
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import (
-    accepts_invalid_packets,
-    options_from_rules,
-    versions_from_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import (
-    FORWARD,
-    SERVICES,
-    chain_titles,
-    port_name_in,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import (
-    absent_state,
-    desired_state,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.ownership import has_kubelet_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import IPVS_SIGN
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import ModeInput, WritableMode
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
-    Cluster,
-    terminating_endpoints,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES, IPVS
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state_text import render_desired
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import IptablesPlan
-
-if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Outline
+from ...finding import Message
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.iptables import Iptables
+from ...netfilter.model import DesiredState, Tables
+from ...netfilter.plan.state_text import render_desired
+from ...node_state.state import NodeState
+from ...reconcile.context import RunContext
+from ...reconcile.dataplane import Dataplane
+from ...reconcile.differences import Differences
+from ...reconcile.iptables.change import PlannedChange
+from ...reconcile.iptables.dataplane import IptablesDataplane
+from ...reconcile.iptables.plan import IptablesPlan
+from ..arguments import ProxyParams
+from ..detect.rules import accepts_invalid_packets, options_from_rules, versions_from_rules
+from ..differences import explain_rules
+from ..ipvs.names import IPVS_SIGN
+from ..mode import ModeInput, WritableMode
+from ..objects.cluster import Cluster, terminating_endpoints
+from ..options import IPTABLES, IPVS
+from ..other_proxies import other_proxies
+from ..review.iptables import outlines
+from ..review.outline import Outline
+from .chain_names import FORWARD, SERVICES, chain_titles, port_name_in
+from .desired import absent_state, desired_state
+from .ownership import has_kubelet_chains
+from .stale_flows import stale_flows
 
 
 class IptablesMode(WritableMode[IptablesPlan]):
@@ -90,7 +76,6 @@ class IptablesMode(WritableMode[IptablesPlan]):
                 yield IPVS if IPVS_SIGN in dump.text else IPTABLES
 
     def outlines(self, plan: IptablesPlan, real: IptablesPlan | None) -> Iterator[Outline]:
-        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.iptables import outlines
         return outlines(plan, real)
 
     def shows_tcp_be_liberal(self, context: RunContext) -> bool:
@@ -129,13 +114,11 @@ def _absent_state(warnings: list[Message], state: str, family: str, current: Tab
 
 
 def _differences(params: ProxyParams, node: NodeState, changes: Sequence[PlannedChange]) -> Differences:
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_rules
     return explain_rules(params, node, changes)
 
 
 def _stale_flows(cluster: Cluster | None, node_addresses: Sequence[str], current: Tables,
                  desired: DesiredState) -> list[FlowSelector]:
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.stale_flows import stale_flows
     return stale_flows({name: table.chains for name, table in current.items()},
                        {name: table.chains for name, table in desired.tables.items()}, desired.family, node_addresses,
                        terminating_endpoints(cluster, desired.family)

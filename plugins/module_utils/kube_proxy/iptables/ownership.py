@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Callable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import possible_targets
+from ...netfilter.model import Tables
+from ...netfilter.rules.text import possible_targets
+from . import chain_names
 
 #: Chains that only a kubelet creates.
 _KUBELET_CHAINS = ("KUBE-KUBELET-CANARY", "KUBE-IPTABLES-HINT")

@@ -12,15 +12,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.context import (
-    PortChains,
-    RenderContext,
-    comment,
-    frontend_match,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain
+from ...netfilter.model import Chain
+from ..objects.endpoint_slices import Endpoint
+from . import chain_names
+from .context import PortChains, RenderContext, comment, frontend_match
 
 _MASQ = f"-j {chain_names.MARK_MASQ}"
 _DROP = f"-j {chain_names.MARK_DROP}"

@@ -9,15 +9,11 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Union
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import port_name_in
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.stale_flows import (
-    NODE,
-    Frontend,
-    select_stale_flows,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import Endpoint, FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
+from ...netfilter.kernel.conntrack import Endpoint, FlowSelector
+from ...netfilter.model import Chain
+from ...netfilter.rules.text import target_of, without_comment
+from ..stale_flows import NODE, Frontend, select_stale_flows
+from .chain_names import port_name_in
 
 #: Table name to chain name to the chain or its rules.
 Chains = Mapping[str, Mapping[str, Union[Chain, Sequence[str]]]]

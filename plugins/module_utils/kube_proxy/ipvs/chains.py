@@ -8,28 +8,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator
 from dataclasses import replace
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.fixed_chains import (
-    forward,
-    mark_masq,
-    postrouting,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.jumps import jumps
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import (
-    FRONTEND_SETS,
-    IPVS_SETS,
-    OUT_FILTER,
-    ipvs_set,
-    node_port_member,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    INSERT,
-    IPV4,
-    Chain,
-    DesiredState,
-    DesiredTable,
-    Jump,
-)
+from ...netfilter.model import INSERT, IPV4, Chain, DesiredState, DesiredTable, Jump
+from ..iptables.fixed_chains import forward, mark_masq, postrouting
+from ..iptables.jumps import jumps
+from ..options import ProxyOptions
+from .names import FRONTEND_SETS, IPVS_SETS, OUT_FILTER, ipvs_set, node_port_member
 
 FILTER_JUMPS = tuple(Jump(parent, f'-m comment --comment "{text}" -j {target}', INSERT) for parent, target, text in (
     ("INPUT", "KUBE-IPVS-FILTER", "kubernetes ipvs access filter"),

@@ -9,19 +9,14 @@ import socket
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import node_port_member
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import ServicePorts
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.topology import select_endpoints
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import ACTIVE, VirtualServer, server_key
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    family_of,
-    host_cidr,
-    is_loopback,
-    parse_address,
-)
+from ...netfilter.ipvs import ACTIVE, VirtualServer, server_key
+from ...netfilter.rules.addresses import family_of, host_cidr, is_loopback, parse_address
+from ..objects.endpoint_slices import Endpoint
+from ..objects.services import ServicePort
+from ..options import ProxyOptions
+from ..service_ports import ServicePorts
+from ..topology import select_endpoints
+from .names import node_port_member
 
 _NUMBERS = {"tcp": socket.IPPROTO_TCP, "udp": socket.IPPROTO_UDP, "sctp": 132}
 

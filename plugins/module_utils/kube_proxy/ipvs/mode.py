@@ -5,8 +5,8 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import ProxyMode
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPVS
+from ..mode import ProxyMode
+from ..options import IPVS
 
 
 class IpvsMode(ProxyMode):

@@ -10,8 +10,15 @@ from collections.abc import Collection, Iterator, Mapping
 from contextlib import suppress
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.chains import FILTER_JUMPS
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.names import (
+from ...netfilter.errors import BackendError
+from ...netfilter.ipvs import Servers, is_ipv6_server, split_key, split_port
+from ...netfilter.kernel.backend import CurrentRules
+from ...netfilter.model import FAMILIES, IPV4, IPV6, CurrentSet
+from ...netfilter.rules.text import target_of
+from ...reconcile.context import RunContext
+from ..options import IPTABLES
+from .chains import FILTER_JUMPS
+from .names import (
     COMMON_CHAINS,
     FRONTEND_SETS,
     IPVS_CHAINS,
@@ -21,18 +28,6 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.ipvs.name
     ipvs_set,
     node_port_member,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import IPTABLES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import (
-    Servers,
-    is_ipv6_server,
-    split_key,
-    split_port,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, IPV6, CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
 
 
 class OldIpvs(NamedTuple):

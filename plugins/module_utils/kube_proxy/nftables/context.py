@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Address
+from ...netfilter.model import IPV4
+from ...netfilter.nftables.model import NFT_FAMILIES
+from ...netfilter.rules.addresses import Address
+from ..options import ProxyOptions
+from . import names
 
 
 class RenderContext(NamedTuple):

@@ -9,19 +9,19 @@ import re
 from collections.abc import Iterable, Sequence
 from contextlib import suppress
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.fixed_objects import UNALLOCATED
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePortName
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.observers import effective_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import address_set
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import known_pods
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import AddressName
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import KnownAddresses
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, single, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number, network_ranges
+from ...netfilter.model import IPV6
+from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.observers import effective_rules
+from ...netfilter.nftables.spelling import address_set
+from ...reconcile.traffic import known_pods
+from ...trace.compare.address_names import AddressName
+from ...trace.compare.traffic import KnownAddresses
+from ...trace.model.ranges import Ranges, single, union
+from ...trace.model.values import address_number, network_ranges
+from ..objects.cluster import Cluster
+from ..objects.services import ServicePortName
+from . import names
+from .fixed_objects import UNALLOCATED
 
 _NETWORKS = re.compile(r"daddr (?:\{ (.+?) \}|(\S+)) drop ")
 

@@ -8,19 +8,19 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.context import render_context
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import desired_service_cidrs
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.fixed_objects import chains, sets
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.localhost import with_localhost_rejects
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.names import is_of_service
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.service_rules import port_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import PRIMARY, ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.service_ports import service_ports
-from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import same_chain
+from ...finding import Message
+from ...memo import NO_MEMO, Memo
+from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.plan import same_chain
+from ..objects.cluster import Cluster
+from ..options import PRIMARY, ProxyOptions
+from ..service_ports import service_ports
+from .context import render_context
+from .current import desired_service_cidrs
+from .fixed_objects import chains, sets
+from .localhost import with_localhost_rejects
+from .names import is_of_service
+from .service_rules import port_rules
 
 DECLARATION = ('comment "rules for kube-proxy"',)
 

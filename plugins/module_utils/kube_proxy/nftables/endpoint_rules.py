@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.context import RenderContext
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import SET, NftChain, NftSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import duration
+from ...netfilter.nftables.model import SET, NftChain, NftSet
+from ...netfilter.nftables.spelling import duration
+from ..objects.endpoint_slices import Endpoint
+from ..objects.services import ServicePort
+from .context import RenderContext
 
 #: The kernel's default for sets to which rules add elements.
 _AFFINITY_SIZE = 65535

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.context import RenderContext
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import MAP, SET, NftChain, NftSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import address_set
+from ...netfilter.nftables.model import MAP, SET, NftChain, NftSet
+from ...netfilter.nftables.spelling import address_set
+from . import names
+from .context import RenderContext
 
 _PORT = "meta l4proto . th dport"
 _NEW = "ct state new jump"

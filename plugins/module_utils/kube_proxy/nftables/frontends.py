@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.stale_flows import NODE, Frontend, Frontends
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_comment
+from ...netfilter.kernel.conntrack import Endpoint
+from ...netfilter.nftables.model import NftTable
+from ...netfilter.nftables.spelling import without_comment
+from ..stale_flows import NODE, Frontend, Frontends
+from . import names
 
 _TARGET = re.compile(r"goto ((?:service|local|endpoint)-\S+?)(?:,| |$)")
 #: The last condition ensures that the port is not a part of an IPv6 address.

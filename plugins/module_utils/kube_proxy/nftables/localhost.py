@@ -11,17 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import ProxyOptions
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    COUNTER,
-    MAP,
-    NftChain,
-    NftSet,
-    NftTable,
-)
+from ...netfilter.model import IPV4
+from ...netfilter.nftables.model import COUNTER, MAP, NftChain, NftSet, NftTable
+from ..objects.services import ServicePort
+from ..options import ProxyOptions
+from . import names
 
 _DECLARATION = ("type inet_proto . inet_service : verdict", 'comment "localhost NodePorts rejected by kube-proxy"')
 

@@ -11,32 +11,31 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.mode import (
-    ModeInput,
-    WritableMode,
-    runs_beside_proxy,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import (
-    Cluster,
-    terminating_endpoints,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.options import NFTABLES, PRIMARY
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.other_proxies import other_proxies
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
-
-if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import Outline
-    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.plan import NftablesPlan
+from ...netfilter.errors import BackendError, NetfilterError
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.model import IPV4
+from ...netfilter.nftables.model import NftTable
+from ...node_state.state import NodeState
+from ...reconcile.context import RunContext
+from ...reconcile.dataplane import Dataplane
+from ...reconcile.nftables.dataplane import NftablesDataplane
+from ...reconcile.nftables.plan import NftablesPlan
+from ..detect.tables import options_from_tables, versions_from_tables
+from ..differences import explain_tables
+from ..mode import ModeInput, WritableMode, runs_beside_proxy
+from ..objects.cluster import Cluster, terminating_endpoints
+from ..options import NFTABLES, PRIMARY
+from ..other_proxies import other_proxies
+from ..review.nftables import outlines
+from ..review.outline import Outline
+from ..stale_flows import select_stale_flows
+from ..versions import ProxyVersion
+from . import names
+from .current import has_endpoint, known_addresses, service_cidrs
+from .desired import desired_for_node
+from .frontends import udp_frontends
 
 
 class NftablesMode(WritableMode["NftablesPlan"]):
@@ -49,16 +48,11 @@ class NftablesMode(WritableMode["NftablesPlan"]):
 
     def dataplane(self, source: ModeInput, replaces: Dataplane | None = None) -> Dataplane:
         params, node = source.params, source.node
-        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import known_addresses
-        from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.dataplane import (
-            NftablesDataplane,
-        )
         dataplane = NftablesDataplane(
             self.table, partial(_desired_table, source, runs_beside_proxy(params, node)), names.is_of_service,
             names.service_in, partial(other_proxies, node), source.warnings, node_addresses=source.node_addresses,
             addresses=partial(known_addresses, params.pod_cidrs), replaces=replaces)
         if source.cluster is not None:
-            from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.differences import explain_tables
             dataplane = dataplane._replace(explain=partial(explain_tables, params, node))
         if params.conntrack_cleanup:
             dataplane = dataplane._replace(stale_flows=partial(_stale_flows, source.cluster, source.node_addresses))
@@ -69,19 +63,13 @@ class NftablesMode(WritableMode["NftablesPlan"]):
 
     def read_options(self, context: RunContext) -> tuple[dict[str, Any], list[str]]:
         tables = {family: table for family in context.families() if (table := context.node.table(family, self.table))}
-        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.tables import (
-            options_from_tables,
-            versions_from_tables,
-        )
         return options_from_tables(tables), versions_from_tables(tables.values())
 
     def options_in(self, plan: NftablesPlan, is_desired: bool) -> dict[str, Any]:
-        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.tables import options_from_tables
         return options_from_tables({family: table for family, change in plan.tables.items()
                                     if (table := change.after if is_desired else change.before)})
 
     def kept_in(self, plan: NftablesPlan, version: ProxyVersion) -> dict[str, Any]:
-        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import service_cidrs
         tables = [change.after for change in plan.tables.values() if change.after]
         kept: dict[str, Any] = {}
         if version.nftables_localhost_gate is not None:
@@ -95,7 +83,6 @@ class NftablesMode(WritableMode["NftablesPlan"]):
             yield self.name
 
     def outlines(self, plan: NftablesPlan, real: NftablesPlan | None) -> Iterator[Outline]:
-        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.nftables import outlines
         return outlines(plan, real)
 
     def advice_if_unsaved(self, node: NodeState, node_name: str) -> str:
@@ -115,9 +102,7 @@ def _desired_table(source: ModeInput, beside_proxy: bool, family: str, current: 
     if source.cluster is None or options is None:
         raise NetfilterError(f"{family}: only the states present and rendered have desired rules")
     if current is not None and beside_proxy:
-        from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.current import has_endpoint
         options = replace(options, is_programmed=partial(has_endpoint, current))
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.desired import desired_for_node
     table, warnings = desired_for_node(source.cluster, options, family, current, beside_proxy, source.memo,
                                        source.params.kept_service_cidrs)
     source.warnings.extend(warnings)
@@ -131,6 +116,4 @@ def _stale_flows(cluster: Cluster | None, node_addresses: Sequence[str], family:
                  desired: NftTable | None) -> list[FlowSelector]:
     terminating = (terminating_endpoints(cluster, family) if cluster and cluster.version.keeps_terminating_flows
                    else {})
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.frontends import udp_frontends
-    from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.stale_flows import select_stale_flows
     return select_stale_flows(udp_frontends(current), udp_frontends(desired), family, node_addresses, terminating)

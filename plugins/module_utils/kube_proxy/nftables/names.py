@@ -7,11 +7,11 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import PORT_NAME
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.name_hash import name_hash
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePortName
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_comment
+from ...netfilter.nftables.spelling import without_comment
+from ..iptables.chain_names import PORT_NAME
+from ..name_hash import name_hash
+from ..objects.endpoint_slices import Endpoint
+from ..objects.services import ServicePortName
 
 TABLE = "kube-proxy"
 

@@ -13,11 +13,11 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import MAP, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import normalize
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of, parse_address
+from ...netfilter.nftables.model import MAP, NftTable
+from ...netfilter.nftables.plan import TablePlan
+from ...netfilter.nftables.spelling import normalize
+from ...netfilter.rules.addresses import family_of, parse_address
+from . import names
 
 _REJECT = f"goto {names.REJECT}"
 #: The sets and maps of fixed names whose elements depend on Services and endpoints.

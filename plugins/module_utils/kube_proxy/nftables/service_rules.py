@@ -8,21 +8,15 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.context import RenderContext
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables.endpoint_rules import (
-    balance,
-    endpoint_objects,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePort
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.topology import (
-    SelectedEndpoints,
-    select_endpoints,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import address_set
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import clip_comment
+from ...netfilter.nftables.model import NftChain, NftSet
+from ...netfilter.nftables.spelling import address_set
+from ...netfilter.rules.text import clip_comment
+from ..objects.endpoint_slices import Endpoint
+from ..objects.services import ServicePort
+from ..topology import SelectedEndpoints, select_endpoints
+from . import names
+from .context import RenderContext
+from .endpoint_rules import balance, endpoint_objects
 
 
 class PortRules(NamedTuple):

@@ -9,21 +9,14 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import (
-    Endpoint,
-    read_slice,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.fields import ProxyObject
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import (
-    ServicePort,
-    ServicePortName,
-    read_service,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.memo import NO_MEMO, Memo
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Network
+from ...cluster.fields import ObjectError
+from ...memo import NO_MEMO, Memo
+from ...netfilter.model import FAMILIES
+from ...netfilter.rules.addresses import Network
+from ..versions import ProxyVersion
+from .endpoint_slices import Endpoint, read_slice
+from .fields import ProxyObject
+from .services import ServicePort, ServicePortName, read_service
 
 ZONE_LABEL = "topology.kubernetes.io/zone"
 

@@ -8,11 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import SERVICE_LABEL
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.fields import ProxyObject
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.services import ServicePortName
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ...cluster.kept_fields import SERVICE_LABEL
+from ...netfilter.model import IPV4, IPV6
+from ..versions import ProxyVersion
+from .fields import ProxyObject
+from .services import ServicePortName
 
 _FAMILIES = {"IPv4": IPV4, "IPv6": IPV6}
 _NO_HINTS: frozenset[str] = frozenset()

@@ -9,13 +9,8 @@ import re
 from collections.abc import Mapping
 from typing import Any, Callable, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import KubernetesObject
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    Address,
-    Network,
-    parse_address,
-    parse_network,
-)
+from ...cluster.fields import KubernetesObject
+from ...netfilter.rules.addresses import Address, Network, parse_address, parse_network
 
 _port_name = re.compile(r"[A-Za-z0-9](?:[A-Za-z0-9-]{0,61}[A-Za-z0-9])?").fullmatch
 

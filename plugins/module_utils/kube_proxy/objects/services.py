@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.fields import Parsed, ProxyObject
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import ProxyVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import Address, Network
+from ...netfilter.model import IPV4, IPV6
+from ...netfilter.rules.addresses import Address, Network
+from ..versions import ProxyVersion
+from .fields import Parsed, ProxyObject
 
 _DEFAULT_AFFINITY_SECONDS = 10800
 

@@ -8,21 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables import chain_names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import (
-    ENDPOINTS,
-    LOCAL_ENDPOINTS,
-    Frontend,
-    Outline,
-    Part,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import (
-    changed_without_counters,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import IptablesPlan
+from ...netfilter.model import Tables
+from ...netfilter.rules.text import target_of, without_comment
+from ...reconcile.iptables.change import PlannedChange
+from ...reconcile.iptables.differences import changed_without_counters
+from ...reconcile.iptables.plan import IptablesPlan
+from ..iptables import chain_names
+from .outline import ENDPOINTS, LOCAL_ENDPOINTS, Frontend, Outline, Part
 
 _FRONTEND_CHAINS = (chain_names.SERVICES, chain_names.EXTERNAL_SERVICES, chain_names.NODEPORTS)
 _LOCAL_PREFIX = "KUBE-SVL-"

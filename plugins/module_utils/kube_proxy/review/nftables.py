@@ -8,24 +8,13 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.nftables import names
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import (
-    ENDPOINTS,
-    LOCAL_ENDPOINTS,
-    Frontend,
-    Outline,
-    Part,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import element_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    DORMANT,
-    EMPTY_TABLE,
-    NftChain,
-    NftTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import normalize
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.plan import NftablesPlan
+from ...netfilter.nftables.listing import element_text
+from ...netfilter.nftables.model import DORMANT, EMPTY_TABLE, NftChain, NftTable
+from ...netfilter.nftables.plan import TablePlan
+from ...netfilter.nftables.spelling import normalize
+from ...reconcile.nftables.plan import NftablesPlan
+from ..nftables import names
+from .outline import ENDPOINTS, LOCAL_ENDPOINTS, Frontend, Outline, Part
 
 _SERVED = (names.SERVICE_IPS, names.SERVICE_NODEPORTS)
 _FRONTEND_MAPS = (*_SERVED, names.NO_ENDPOINT_SERVICES, names.NO_ENDPOINT_NODEPORTS)

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
+from ...netfilter.rules.compare import changed_rules
 
 #: What a service port must have for a part of its rules to exist.
 ENDPOINTS = "endpoints"

@@ -14,16 +14,13 @@ import json
 from collections.abc import Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.modes import WRITABLE_MODES
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.cluster import Cluster
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.objects.endpoint_slices import Endpoint
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.review.outline import (
-    changes_of,
-    moved_services,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
+from ...netfilter.model import IPV4, IPV6
+from ...reconcile.context import RunContext
+from ...reconcile.dataplane import Dataplane, DataplanePlan
+from ..modes import WRITABLE_MODES
+from ..objects.cluster import Cluster
+from ..objects.endpoint_slices import Endpoint
+from .outline import changes_of, moved_services
 
 _PLACEHOLDERS = {IPV4: ("192.0.2.0", "192.0.2.0:1"), IPV6: ("2001:db8::", "[2001:db8::]:1")}
 

@@ -15,18 +15,12 @@ import re
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import (
-    BACKENDS,
-    NFT,
-    Iptables,
-    base_name,
-    tool_version,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import CHAIN_PREFIXES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES, IPV4, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
+from ..errors import BackendError
+from ..model import FAMILIES, IPV4, Tables
+from ..rules.save_format import Dump
+from .iptables import BACKENDS, NFT, Iptables, base_name, tool_version
+from .native_rules import CHAIN_PREFIXES
+from .process import find_tool
 
 #: The value of the option ``backend`` that asks for detection.
 AUTO = "auto"

@@ -12,33 +12,16 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import BackendError, ToolError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import (
-    IptablesTools,
-    find_tools,
-    legacy_tables,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import (
-    BACKENDS,
-    LEGACY,
-    Iptables,
-    base_name,
-    tool_version,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import OLDEST_NFT, Nft, nft_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    PROXY_PROGRAMS,
-    OtherProgram,
-    is_in_pod,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_sources import (
-    ToolSource,
-    tool_sources,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.protocol_names import with_protocol_names
+from ..errors import BackendError, ToolError
+from ..nftables.model import NFT_FAMILIES
+from ..nftables.protocol_names import with_protocol_names
+from .backend import IptablesTools, find_tools, legacy_tables
+from .ipset import Ipset
+from .iptables import BACKENDS, LEGACY, Iptables, base_name, tool_version
+from .nft import OLDEST_NFT, Nft, nft_tables
+from .process import find_tool
+from .programs import PROXY_PROGRAMS, OtherProgram, is_in_pod
+from .tool_sources import ToolSource, tool_sources
 
 _TABLES = ("raw", "mangle", "nat", "filter")
 

@@ -15,14 +15,9 @@ import struct
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import FlowError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_NETFILTER,
-    Netlink,
-    attribute,
-    attributes,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ..errors import FlowError
+from ..model import IPV4, IPV6
+from .netlink import NETLINK_NETFILTER, Netlink, attribute, attributes
 
 UDP = 17
 #: An address and a port.

@@ -12,10 +12,10 @@ import sys
 from collections.abc import Sequence
 from contextlib import suppress
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import legacy_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import LEGACY, NFT, Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import nft_generation
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
+from ..model import IPV4
+from .backend import legacy_tables
+from .iptables import LEGACY, NFT, Iptables
+from .netlink import nft_generation
 
 # Constant of asm-generic/socket.h: a number that no other network namespace has until the next reboot.
 _SO_NETNS_COOKIE = 71

@@ -9,14 +9,10 @@ import socket
 import struct
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_ROUTE,
-    Netlink,
-    attributes,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import parse_address
+from ..errors import NetfilterError
+from ..model import IPV4, IPV6
+from ..rules.addresses import parse_address
+from .netlink import NETLINK_ROUTE, Netlink, attributes
 
 # Constants of linux/rtnetlink.h and linux/if_addr.h.
 _RTM_DELLINK, _RTM_GETADDR = 17, 22

@@ -12,14 +12,10 @@ import re
 import time
 from collections.abc import Iterable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
-    SaveFormatError,
-    ToolError,
-    ToolTimeoutError,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool, run_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
+from ...messages import short_repr
+from ..errors import SaveFormatError, ToolError, ToolTimeoutError
+from ..model import CurrentSet
+from .process import find_tool, run_tool
 
 _ERROR_LINE = re.compile(r"[Ee]rror in line (\d+)")
 _MAXELEM = re.compile(r"\bmaxelem ([0-9]{1,10})\b")

@@ -13,14 +13,15 @@ import os
 import re
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
-    LockError,
-    SaveFormatError,
-    ToolError,
-    ToolTimeoutError,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import contention
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
+from ..errors import LockError, SaveFormatError, ToolError, ToolTimeoutError
+from ..model import IPTABLES_TABLES, IPV4
+from ..nftables.model import NFT_FAMILIES
+from ..rules.save_format import Dump, chain_lines
+from ..rules.text import target_of
+from .busy import contention
+from .busy.scope import Scope
+from .native_edits import delete_rules, split_input
+from .native_rules import (
     BUILT_IN,
     CHAIN_PREFIXES,
     chain_policies,
@@ -29,12 +30,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nat
     has_native_rule,
     native_chains,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import is_dormant
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import ToolResult, run_tool
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPTABLES_TABLES, IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, chain_lines
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from .native_text import corrected, rules_by_handle, with_placeholders
+from .netlink import is_dormant
+from .process import ToolResult, run_tool
 
 NFT = "nft"
 LEGACY = "legacy"
@@ -111,9 +109,6 @@ class Iptables:
         if not native:
             return dump
         self._not_shown += chains
-        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import (
-            with_placeholders,
-        )
         return Dump(with_placeholders(self.family, dump, chains, self.version), dump.notices,
                     native | dump.native_tables)
 
@@ -122,7 +117,7 @@ class Iptables:
         """Run a command that lists these tables, or only some chains of them."""
         if self.backend != NFT:
             return run_tool(argv, text)
-        return contention.read(argv, text, [contention.Scope(NFT_FAMILIES[self.family], table, chains)
+        return contention.read(argv, text, [Scope(NFT_FAMILIES[self.family], table, chains)
                                             for table in tables])
 
     def _save_shown(self, table: str = "") -> Dump | None:
@@ -219,12 +214,10 @@ class Iptables:
         is_suspect = (table, chain) in self._not_shown or not chain.startswith(CHAIN_PREFIXES)
         if self.backend == NFT and is_suspect and not position and has_native_rule(
                 self.family, table, chain, self.version):
-            from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import corrected
             return corrected(self.family, table, chain, rules, self.version)
         return rules
 
     def _read_from_kernel(self, table: str, chain: str) -> list[str] | None:
-        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import rules_by_handle
         rules = list(rules_by_handle(self.family, table, chain).values())
         return rules if rules or has_chain(self.family, table, chain) else None
 
@@ -232,11 +225,6 @@ class Iptables:
         """Run ``iptables-restore --noflush``, which commits each table atomically. Raises ``ToolError``."""
         # -w and the timeout must be separate arguments.
         argv = [self._restore, "-w", str(self._lock_timeout), "--noflush"]
-        # An audit writes nothing. See agent/imports.py.
-        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_edits import (
-            delete_rules,
-            split_input,
-        )
         delete_before, text, delete_after = split_input(self.family, text, self._not_shown)
         delete_rules(self.family, delete_before)
         transactions = text.count("\nCOMMIT\n")
@@ -252,9 +240,9 @@ class Iptables:
         Iptables.transactions += transactions
         delete_rules(self.family, delete_after)
 
-    def _scopes(self, text: str) -> list[contention.Scope]:
+    def _scopes(self, text: str) -> list[Scope]:
         """Return what an input of ``iptables-restore`` works on. The tool creates built-in chains that it misses."""
-        return [contention.Scope(NFT_FAMILIES[self.family], table, set(_changed_chains(lines)),
+        return [Scope(NFT_FAMILIES[self.family], table, set(_changed_chains(lines)),
                                  {*_targets(lines), *BUILT_IN}) for table, lines in _table_blocks(text)]
 
     def _with_failed_lines(self, error: ToolError, text: str) -> ToolError:

@@ -13,18 +13,9 @@ import sys
 from collections.abc import Collection, Iterator, Mapping
 from contextlib import contextmanager
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import (
-    METHODS,
-    SERVER_OPTIONS,
-    VirtualServer,
-    join_port,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    Netlink,
-    attribute,
-    attributes,
-)
+from ..errors import NetfilterError
+from ..ipvs import METHODS, SERVER_OPTIONS, VirtualServer, join_port
+from .netlink import Netlink, attribute, attributes
 
 # Constants of linux/genetlink.h and linux/ip_vs.h.
 _NETLINK_GENERIC, _CONTROLLER, _GET_FAMILY, _FAMILY_ID, _FAMILY_NAME = 16, 0x10, 3, 1, 2

@@ -14,16 +14,12 @@ from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import legacy_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import in_pods
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_ROUTE,
-    Netlink,
-    attributes,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import nft_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.sockets import Listener, PodSockets
+from ..model import FAMILIES
+from ..sockets import Listener, PodSockets
+from .backend import legacy_tables
+from .namespaces import in_pods
+from .netlink import NETLINK_ROUTE, Netlink, attributes
+from .nft import nft_tables
 
 #: The sockets of a namespace with more listeners are unknown, and so are those of the pods that come after this time.
 _MOST_OF_POD, _MOST_OF_NODE, _SECONDS = 500, 10_000, 10

@@ -14,9 +14,9 @@ from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from typing import TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import local_addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import NETLINK_ROUTE, attributes
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import node_path
+from .interfaces import local_addresses
+from .netlink import NETLINK_ROUTE, attributes
+from .programs import node_path
 
 _NAMED_NAMESPACES = ("/run/netns/*", "/run/docker/netns/*")
 _CLONE_NEWNET = 0x40000000

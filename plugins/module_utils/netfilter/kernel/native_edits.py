@@ -13,17 +13,11 @@ import errno
 from collections.abc import Collection, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import RuleHandle
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import rules_by_handle
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_NETFILTER,
-    Netlink,
-    attribute,
-    name_attribute,
-    table_request,
-)
+from ..errors import NetfilterError
+from . import nf_tables as nf
+from .native_rules import RuleHandle
+from .native_text import rules_by_handle
+from .netlink import NETLINK_NETFILTER, Netlink, attribute, name_attribute, table_request
 
 
 class SplitInput(NamedTuple):

@@ -14,22 +14,10 @@ import re
 from collections.abc import Iterable
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    attributes,
-    name_attribute,
-    table_objects,
-    text_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
-    Expressions,
-    expressions_of,
-    has_expression,
-    number_of,
-    read_rules,
-    value_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ..model import IPV4, IPV6
+from . import nf_tables as nf
+from .netlink import attributes, name_attribute, table_objects, text_of
+from .nft_messages import Expressions, expressions_of, has_expression, number_of, read_rules, value_of
 
 #: Prefixes of the chains of Kubernetes and Calico.
 CHAIN_PREFIXES = ("KUBE-", "cali-")

@@ -15,31 +15,13 @@ import struct
 import sys
 from collections.abc import Collection, Iterable, Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
-    BUILT_IN,
-    CHAIN_PREFIXES,
-    RuleHandle,
-    is_native,
-    kind_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    attribute,
-    attributes,
-    table_objects,
-    text_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
-    Expressions,
-    expressions_of,
-    number_of,
-    read_rules,
-    value_of,
-    verdict_in,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, Table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump, chain_lines
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import quote
+from ..model import IPV4, Table
+from ..rules.save_format import Dump, chain_lines
+from ..rules.text import quote
+from . import nf_tables as nf
+from .native_rules import BUILT_IN, CHAIN_PREFIXES, RuleHandle, is_native, kind_of
+from .netlink import attribute, attributes, table_objects, text_of
+from .nft_messages import Expressions, expressions_of, number_of, read_rules, value_of, verdict_in
 
 #: The target of a placeholder whose effect is unknown.
 _UNKNOWN_TARGET = "NFT"

@@ -13,9 +13,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from typing import TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ..errors import NetfilterError
+from ..model import IPV4, IPV6
+from . import nf_tables as nf
 
 # Constants of linux/netlink.h.
 NETLINK_ROUTE = 0

@@ -12,26 +12,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
-    BackendError,
-    NetfilterError,
-    ToolError,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import contention
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_NETFILTER,
-    NFT_FAMILY_NUMBERS,
-    Netlink,
-    table_objects,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
-    fields_of,
-    number_of,
-    read_rules,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import find_tool
+from ..errors import BackendError, NetfilterError, ToolError
+from . import nf_tables as nf
+from .busy import contention
+from .busy.scope import Scope
+from .iptables import Iptables
+from .netlink import NETLINK_NETFILTER, NFT_FAMILY_NUMBERS, Netlink, table_objects
+from .nft_messages import fields_of, number_of, read_rules
+from .process import find_tool
 
 #: What nft stores with a set: the entries for keys and values, and the kind of a constant expression.
 _TYPE_EXPRESSIONS, _CONSTANT = (3, 4), struct.pack("=I", 4)
@@ -72,7 +60,7 @@ class Nft:
         words = ["chain", family, name, chain] if chain else ["table", family, name]
         try:
             return contention.read([self._path, "list", *words], None,
-                                   [contention.Scope(family, name, [chain] if chain else None)]).stdout
+                                   [Scope(family, name, [chain] if chain else None)]).stdout
         except ToolError as error:
             if _NO_TABLE in error.stderr and error.rc != _NOT_LOADED:
                 return None
@@ -84,9 +72,9 @@ class Nft:
 
     def run(self, script: str) -> None:
         """Carry out a script as one transaction. Raises ``ToolError``. Unless nft was ended, nothing has changed."""
-        def scopes() -> list[contention.Scope]:
+        def scopes() -> list[Scope]:
             chains = set(_names(script))
-            return [contention.Scope(family, table, chains)
+            return [Scope(family, table, chains)
                     for family, table in dict.fromkeys(_table_of_command(script))]
 
         if script:

@@ -15,16 +15,12 @@ import struct
 from collections.abc import Callable, Collection, Mapping
 from functools import cache
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    attribute,
-    attributes,
-    is_dormant,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import chain_attributes
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import read_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, NftChain, NftTable
+from ..nftables.listing import parse_table
+from ..nftables.model import DORMANT, NftChain, NftTable
+from . import nf_tables as nf
+from .netlink import attribute, attributes, is_dormant
+from .nft import chain_attributes
+from .nft_messages import read_rules
 
 _HOOKS = ("prerouting", "input", "forward", "output", "postrouting")
 # Constants of linux/netfilter/nf_tables.h and nf_nat.h.

@@ -7,14 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    attribute,
-    attributes,
-    name_attribute,
-    table_objects,
-    text_of,
-)
+from . import nf_tables as nf
+from .netlink import attribute, attributes, name_attribute, table_objects, text_of
 
 #: The attributes of a message, by type.
 Fields = Mapping[int, bytes]

@@ -5,14 +5,9 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_NETFILTER,
-    Netlink,
-    name_attribute,
-    table_request,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import fields_of
+from . import nf_tables as nf
+from .netlink import NETLINK_NETFILTER, Netlink, name_attribute, table_request
+from .nft_messages import fields_of
 
 
 def has_elements(family: str, table: str, name: str) -> bool | None:

@@ -18,7 +18,8 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import IO, Any, NoReturn
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
+from ..errors import NetfilterError, ToolError
+from .tool_limit import RunningTool, work_limit
 
 #: Directories to search after ``PATH``, which often has no sbin for unprivileged users.
 _SBIN = "/usr/local/sbin:/usr/sbin:/sbin:/usr/local/bin:/usr/bin:/bin"
@@ -104,11 +105,6 @@ def _wait(pid: int, argv: Sequence[str], output: IO[bytes], text: str, limit: fl
     threading.Thread(target=await_end, daemon=True).start()
     if has_ended.wait(_UNWATCHED_SECONDS):
         return
-    # See agent/imports.py.
-    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tool_limit import (
-        RunningTool,
-        work_limit,
-    )
 
     tool = RunningTool(pid, argv, output, has_ended)
     try:

@@ -13,13 +13,10 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_ROUTE,
-    Netlink,
-    attributes,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
+from ..errors import NetfilterError
+from ..model import IPV4, IPV6
+from .netlink import NETLINK_ROUTE, Netlink, attributes
+from .routes import (
     LINK_SYSCTLS,
     MOST_ROUTES,
     PAIRS,
@@ -33,8 +30,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.rou
     Route,
     with_next_hops,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.tc_filters import filtered_links
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from .tc_filters import filtered_links
 
 # Constants of linux/rtnetlink.h, if_link.h, if_addr.h, if_tunnel.h, neighbour.h, nexthop.h and fib_rules.h.
 _GET_LINK, _GET_ADDRESS, _GET_ROUTE, _GET_NEIGHBOUR, _GET_RULE, _GET_NEXT_HOP = 18, 22, 26, 30, 34, 106

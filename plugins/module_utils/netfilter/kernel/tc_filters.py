@@ -9,7 +9,7 @@ import struct
 from collections.abc import Collection
 from contextlib import suppress
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import Netlink, attributes
+from .netlink import Netlink, attributes
 
 # Constants of linux/rtnetlink.h, pkt_sched.h, pkt_cls.h and tc_act/tc_mirred.h.
 _GET_QDISC, _GET_FILTER = 38, 46

@@ -17,14 +17,8 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import IO
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import ToolTimeoutError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process_tree import (
-    Process,
-    kill_tree,
-    open_files,
-    tree,
-    wait_for_end,
-)
+from ..errors import ToolTimeoutError
+from .process_tree import Process, kill_tree, open_files, tree, wait_for_end
 
 #: Seconds for which a tool may do nothing, in addition to its wait for the xtables lock.
 _IDLE_SECONDS = 20.0

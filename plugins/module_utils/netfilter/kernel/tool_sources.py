@@ -17,19 +17,9 @@ from contextlib import suppress
 from functools import cached_property, partial
 from typing import TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import run_in
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import (
-    BorrowedTool,
-    search_path,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    EMBEDDING_PROGRAMS,
-    PROXY_PROGRAMS,
-    OtherProgram,
-    follow_links,
-    is_in_pod,
-    running_programs,
-)
+from .namespaces import run_in
+from .process import BorrowedTool, search_path
+from .programs import EMBEDDING_PROGRAMS, PROXY_PROGRAMS, OtherProgram, follow_links, is_in_pod, running_programs
 
 #: The name of the source that is the first process of the node.
 NODE = "the node"

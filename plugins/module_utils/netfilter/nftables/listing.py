@@ -8,16 +8,8 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    COUNTER,
-    DORMANT,
-    MAP,
-    SET,
-    NftChain,
-    NftSet,
-    NftTable,
-)
+from ..errors import NetfilterError
+from .model import COUNTER, DORMANT, MAP, SET, NftChain, NftSet, NftTable
 
 _TABLE_HEAD = re.compile(r".*\n((?:\t(?:flags|comment) .*\n|\n)*)")
 _BLOCK = re.compile(r"^\t((?:ct )?\w+) (\S+) \{\n(.*?)^\t\}\n", re.MULTILINE | re.DOTALL)

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ..model import IPV4, IPV6
 
 #: The names of the address families in nftables.
 NFT_FAMILIES = {IPV4: "ip", IPV6: "ip6"}

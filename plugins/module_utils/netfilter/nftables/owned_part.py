@@ -5,13 +5,9 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    DORMANT,
-    EMPTY_TABLE,
-    NftTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_counts
+from .model import DORMANT, EMPTY_TABLE, NftTable
+from .part import DesiredPart
+from .spelling import without_counts
 
 
 def owned_part(table: NftTable | None, absent: DesiredPart) -> NftTable:

@@ -11,8 +11,8 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import SharedChain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftSet, NftTable
+from ..model import SharedChain
+from .model import NftChain, NftSet, NftTable
 
 
 class DesiredPart(NamedTuple):

@@ -9,20 +9,12 @@ from collections.abc import Mapping, Sequence
 from difflib import SequenceMatcher
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    EMPTY_TABLE,
-    NftChain,
-    NftTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_target import PartTarget
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import (
-    ChainChange,
-    TablePlan,
-    set_changes,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.shared_chains import is_jump
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_counts
+from .model import EMPTY_TABLE, NftChain, NftTable
+from .part import DesiredPart
+from .part_target import PartTarget
+from .plan import ChainChange, TablePlan, set_changes
+from .shared_chains import is_jump
+from .spelling import without_counts
 
 
 class ChainEdit(NamedTuple):

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import element_text, table_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import ChainEdit, PartPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import SetChange, TablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.script import deletions
+from .listing import element_text, table_text
+from .model import DORMANT, NftTable
+from .part_plan import ChainEdit, PartPlan
+from .plan import SetChange, TablePlan
+from .script import deletions
 
 
 def part_script(plan: PartPlan, family: str, table: str, handles: Mapping[str, Sequence[int]]) -> str:

@@ -8,19 +8,14 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import PlanError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Jump, SharedChain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables import shared_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    DORMANT,
-    EMPTY_TABLE,
-    NftChain,
-    NftTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import essential
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import same_rule
+from ...messages import one_line
+from ..errors import PlanError
+from ..model import Jump, SharedChain
+from . import shared_chains
+from .model import DORMANT, EMPTY_TABLE, NftChain, NftTable
+from .part import DesiredPart
+from .plan import essential
+from .spelling import same_rule
 
 #: The first alternative skips comments.
 _REFERENCE = re.compile(r'"[^"]*"|(@|\bjump |\bgoto )([^\s,;"]+)')

@@ -8,16 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    EMPTY_TABLE,
-    NftChain,
-    NftSet,
-    NftTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import (
-    same_rules,
-    without_comment,
-)
+from .model import EMPTY_TABLE, NftChain, NftSet, NftTable
+from .spelling import same_rules, without_comment
 
 
 class SetChange(NamedTuple):

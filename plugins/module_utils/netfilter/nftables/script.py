@@ -11,16 +11,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import table_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    COUNTER,
-    DORMANT,
-    EMPTY_TABLE,
-    NftChain,
-    NftSet,
-    NftTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
+from .listing import table_text
+from .model import COUNTER, DORMANT, EMPTY_TABLE, NftChain, NftSet, NftTable
+from .plan import TablePlan
 
 #: How many chains with anonymous sets or maps a transaction may create, if there are more. For each of these sets and
 #: maps, the kernel searches the whole transaction.

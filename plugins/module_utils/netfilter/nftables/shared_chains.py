@@ -10,18 +10,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    HEAD,
-    LAST,
-    Jump,
-    RankedRule,
-    SharedChain,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import (
-    same_rule,
-    without_comment,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.shared_chain import arrange_shared_chain
+from ..model import HEAD, LAST, Jump, RankedRule, SharedChain
+from ..plan.shared_chain import arrange_shared_chain
+from .spelling import same_rule, without_comment
 
 
 def with_own_rules(rules: Sequence[str], shared: SharedChain) -> list[str]:

@@ -11,15 +11,11 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import groupby
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import (
-    DiffEntry,
-    Section,
-    changed_names,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import element_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, NftChain, NftSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import with_zero_counters
+from ..diff_entry import DiffEntry, Section, changed_names
+from .listing import element_text
+from .model import DORMANT, NftChain, NftSet
+from .plan import TablePlan
+from .spelling import with_zero_counters
 
 #: Returns what the name of a chain or the text of an element belongs to, such as a service; empty if unknown.
 OwnerOf = Callable[[str], str]

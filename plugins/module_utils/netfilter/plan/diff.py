@@ -11,20 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import (
-    DiffEntry,
-    Section,
-    changed_names,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import SetChange
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import (
-    ChainWrite,
-    FamilyPlan,
-    ForeignChainEdit,
-    TablePlan,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import append_line
+from ..diff_entry import DiffEntry, Section, changed_names
+from ..rules.compare import changed_rules
+from ..rules.save_format import append_line
+from .sets import SetChange
+from .tables import ChainWrite, FamilyPlan, ForeignChainEdit, TablePlan
 
 
 def rule_diffs(plan: FamilyPlan, titles: Mapping[str, str] | None = None, label: str = "",

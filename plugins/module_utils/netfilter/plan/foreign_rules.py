@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of, without_comment
+from ..rules.text import target_of, without_comment
 
 #: Targets that do not decide about a packet, or only about its source address. ``NFT`` stands for a native rule, about
 #: which only a trace can tell.

@@ -12,15 +12,9 @@ from collections.abc import Sequence
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    APPEND,
-    HEAD,
-    INSERT,
-    LAST,
-    Jump,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import same_rule
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ..model import APPEND, HEAD, INSERT, LAST, Jump
+from ..rules.meaning import same_rule
+from ..rules.text import target_of
 
 #: Roles of rules that are not a desired jump. The role of a desired jump is its index in the list of jumps.
 _FOREIGN = -1

@@ -15,15 +15,10 @@ import zlib
 from collections.abc import Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import PlanError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    IPV4,
-    CurrentSet,
-    DesiredSet,
-    DesiredState,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan
+from ...finding import Message
+from ..errors import PlanError
+from ..model import IPV4, CurrentSet, DesiredSet, DesiredState
+from .tables import FamilyPlan
 
 #: The longest set name that the kernel accepts.
 SET_NAME_BYTES = 31

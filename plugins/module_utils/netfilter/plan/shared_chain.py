@@ -12,9 +12,9 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import SharedChain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.jumps import Placement
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import same_rule
+from ..model import SharedChain
+from ..rules.meaning import same_rule
+from .jumps import Placement
 
 _FOREIGN_RANK = 0
 

@@ -10,10 +10,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.shared_chain import arrange_shared_chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import append_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ..model import DesiredState, Tables
+from ..rules.save_format import append_line
+from ..rules.text import target_of
+from .shared_chain import arrange_shared_chain
 
 
 def render_desired(desired: DesiredState) -> dict[str, str]:

@@ -9,9 +9,9 @@ import hashlib
 import json
 from collections.abc import Iterable, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import SetChange
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan, TablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
+from ..rules.compare import changed_rules
+from .sets import SetChange
+from .tables import FamilyPlan, TablePlan
 
 
 def count_changes(plans: Sequence[FamilyPlan]) -> dict[str, dict[str, int]]:

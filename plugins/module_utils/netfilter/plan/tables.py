@@ -11,28 +11,15 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import WARNING, Code, Message
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import PlanError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    AtomicGroups,
-    Chain,
-    DesiredState,
-    DesiredTable,
-    Jump,
-    Table,
-    Tables,
-    no_atomic_groups,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.foreign_rules import takes_packets
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.jumps import Placement, place_jumps
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.shared_chain import arrange_shared_chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import same_chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import (
-    native_targets,
-    possible_targets,
-    target_of,
-)
+from ...finding import WARNING, Code, Message
+from ...messages import short_repr
+from ..errors import PlanError
+from ..model import AtomicGroups, Chain, DesiredState, DesiredTable, Jump, Table, Tables, no_atomic_groups
+from ..rules.compare import same_chain
+from ..rules.text import native_targets, possible_targets, target_of
+from .foreign_rules import takes_packets
+from .jumps import Placement, place_jumps
+from .shared_chain import arrange_shared_chain
 
 EMPTY_TABLE = Table({}, {})
 

@@ -10,17 +10,11 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import (
-    EMPTY_TABLE,
-    ChainWrite,
-    FamilyPlan,
-    ForeignChainEdit,
-    TablePlan,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import same_rule
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import native_targets, target_of
+from ...finding import Message
+from ..model import Chain, Tables
+from ..rules.meaning import same_rule
+from ..rules.text import native_targets, target_of
+from .tables import EMPTY_TABLE, ChainWrite, FamilyPlan, ForeignChainEdit, TablePlan
 
 
 def undo(plan: FamilyPlan, current: Tables) -> FamilyPlan:

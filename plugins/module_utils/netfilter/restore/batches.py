@@ -11,9 +11,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import ChainWrite, TablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import possible_targets
+from ..plan.tables import ChainWrite, TablePlan
+from ..rules.compare import changed_rules
+from ..rules.text import possible_targets
 
 _Item = TypeVar("_Item")
 

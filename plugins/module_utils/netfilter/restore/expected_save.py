@@ -12,14 +12,9 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import (
-    EMPTY_TABLE,
-    FamilyPlan,
-    TablePlan,
-    chains_after,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import chain_lines
+from ..model import Table, Tables
+from ..plan.tables import EMPTY_TABLE, FamilyPlan, TablePlan, chains_after
+from ..rules.save_format import chain_lines
 
 #: The chain declarations of a table, which precede all rules: ``:NAME POLICY [PACKETS:BYTES]``.
 _declarations = re.compile(r"(?::[^ \n]+ [^ \n]+ \[\d+:\d+\]\n)*")

@@ -20,29 +20,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import PlanError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import (
-    ChainWrite,
-    FamilyPlan,
-    ForeignChainEdit,
-    TablePlan,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.batches import (
-    batch_removals,
-    batch_writes,
-    slices,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.line_order import rule_lines
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.long_chains import (
-    MAX_RULES,
-    edit_rules,
-    is_replaced_in_parts,
-    is_unwritable,
-    replace_in_parts,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import chain_lines
+from ...messages import short_repr
+from ..errors import PlanError
+from ..model import Chain
+from ..plan.tables import ChainWrite, FamilyPlan, ForeignChainEdit, TablePlan
+from ..rules.save_format import chain_lines
+from .batches import batch_removals, batch_writes, slices
+from .line_order import rule_lines
+from .long_chains import MAX_RULES, edit_rules, is_replaced_in_parts, is_unwritable, replace_in_parts
 
 #: Tables that reject or drop packets are written before those that translate addresses.
 _TABLE_ORDER = {"raw": 0, "mangle": 1, "filter": 2, "nat": 3}

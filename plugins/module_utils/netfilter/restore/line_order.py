@@ -13,8 +13,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from operator import mul
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import chain_lines
+from ..model import Chain
+from ..rules.save_format import chain_lines
 
 #: Only the rules of chains with this many rules are sorted. Shorter chains (of endpoints) all lead to the same few
 #: targets, and there are few longer chains.

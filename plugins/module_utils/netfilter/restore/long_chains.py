@@ -14,10 +14,10 @@ from collections import Counter
 from collections.abc import Collection
 from itertools import groupby
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import AtomicGroups
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import ChainWrite
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
+from ..model import AtomicGroups
+from ..plan.tables import ChainWrite
+from ..rules.compare import changed_rules
+from ..rules.text import target_of
 
 #: How many rules one input may contain.
 MAX_RULES = 2000

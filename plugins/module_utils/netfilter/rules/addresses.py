@@ -14,8 +14,8 @@ import re
 import socket
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ...messages import short_repr
+from ..model import IPV4, IPV6
 
 BITS = {IPV4: 32, IPV6: 128}
 

@@ -9,9 +9,9 @@ from collections import Counter
 from collections.abc import Sequence
 from typing import Callable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import Meaning, meanings, same_rule
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import without_comment
+from ..model import Chain
+from .meaning import Meaning, meanings, same_rule
+from .text import without_comment
 
 
 def same_chain(current: Sequence[str], desired: Chain, family: str) -> bool:

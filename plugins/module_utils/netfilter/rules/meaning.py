@@ -16,20 +16,10 @@ import re
 import socket
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    host_cidr,
-    parse_address,
-    parse_network,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.options import (
-    PORT_OPTIONS,
-    PORT_PROTOCOLS,
-    Option,
-    normalise_match,
-    normalise_target,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import split_words
+from ..model import IPV4
+from .addresses import host_cidr, parse_address, parse_network
+from .options import PORT_OPTIONS, PORT_PROTOCOLS, Option, normalise_match, normalise_target
+from .text import split_words
 
 
 class Match(NamedTuple):

@@ -12,7 +12,7 @@ import functools
 import socket
 from typing import Callable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import COMMENT_BYTES
+from .text import COMMENT_BYTES
 
 #: The name of an option, whether it is negated, and its values.
 Option = tuple[str, bool, tuple[str, ...]]

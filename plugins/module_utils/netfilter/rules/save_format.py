@@ -9,10 +9,10 @@ import hashlib
 import re
 from collections.abc import Iterable, Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import SaveFormatError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import outside_quotes
+from ...messages import one_line
+from ..errors import SaveFormatError
+from ..model import Table, Tables
+from .text import outside_quotes
 
 # These patterns begin with a line feed instead of ^: Python finds a literal much faster in many megabytes of text.
 _comment = re.compile(r"\n#(.*)")

@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ...messages import short_repr
 
 #: The kernel stores 255 bytes of a comment and silently drops the rest.
 COMMENT_BYTES = 255

@@ -11,9 +11,9 @@ import re
 from collections.abc import Callable, Iterator
 from typing import Any, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
-from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import is_terminal_line
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
+from ...files.content import InputError
+from ...files.terminal import is_terminal_line
+from ...messages import short_repr
 
 _Value = TypeVar("_Value")
 _start = re.compile(r"[ \t]*\[\s*[{\]]").match

@@ -8,11 +8,11 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
-from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import is_terminal_line
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import parse_save
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
+from ...files.content import InputError
+from ...files.terminal import is_terminal_line
+from ...messages import one_line, short_repr
+from ..kernel.ipset import parse_save
+from ..model import CurrentSet
 
 _is_command = re.compile(r"create \S+ \w+:\S|add \S+ \S").match
 _field = re.compile(r"(Name|Type|Revision|Header|Size in memory|References|Number of entries|Members):(?: +|$)").match

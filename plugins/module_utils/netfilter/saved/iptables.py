@@ -8,12 +8,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import SaveFormatError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import outside_quotes
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.iptables_listing import listing_commands
+from ...files.content import InputError
+from ...messages import short_repr
+from ..errors import SaveFormatError
+from ..rules.save_format import Dump
+from ..rules.text import outside_quotes
+from .iptables_listing import listing_commands
 
 #: With ``2>&1``, iptables-save writes this wherever its buffer ends, also inside a rule.
 _MIXED_WARNING = re.compile(r"# Warning: ip6?tables-legacy tables present, use \S{1,30} to see them\n")

@@ -9,7 +9,7 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from typing import Union
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
+from ...files.content import InputError
 
 _chain = re.compile(r"Chain (\S+) \((?:policy (\w+))?").match
 _ADDRESS = r"(!?[0-9a-f]*[.:][0-9a-f.:/]*)"

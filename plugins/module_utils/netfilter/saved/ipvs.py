@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
-from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import is_terminal_line
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import SERVER_OPTIONS, VirtualServer
+from ...files.content import InputError
+from ...files.terminal import is_terminal_line
+from ...messages import short_repr
+from ..ipvs import SERVER_OPTIONS, VirtualServer
 
 _TARGET = r"(?:\d{1,3}(?:\.\d{1,3}){3}|\[[0-9a-f:.]{2,45}\]):\d{1,5}"
 _KEY = rf"((?:-t|-u|--sctp-service) {_TARGET}|-f \d{{1,10}}(?: -6)?)"

@@ -7,15 +7,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
-    PAIRS,
-    PORT_STATES,
-    FdbEntry,
-    Link,
-    Neighbour,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ip_json import Entry
+from ..kernel.routes import PAIRS, PORT_STATES, FdbEntry, Link, Neighbour
+from ..model import IPV4, IPV6
+from .ip_json import Entry
 
 
 class SavedLink(NamedTuple):

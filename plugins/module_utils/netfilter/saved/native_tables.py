@@ -13,26 +13,15 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from itertools import count
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
-    BUILT_IN,
-    CHAIN_PREFIXES,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_text import placeholder, table_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    IPTABLES_TABLES,
-    IPV6,
-    DesiredState,
-    Table,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import meanings
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import without_comment
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.listed_rules import (
-    has_counter,
-    iptables_rule,
-)
+from ..kernel.native_rules import BUILT_IN, CHAIN_PREFIXES
+from ..kernel.native_text import placeholder, table_text
+from ..model import IPTABLES_TABLES, IPV6, DesiredState, Table
+from ..nftables.listing import parse_table
+from ..nftables.model import NFT_FAMILIES, NftTable
+from ..rules.meaning import meanings
+from ..rules.save_format import Dump
+from ..rules.text import without_comment
+from .listed_rules import has_counter, iptables_rule
 
 _LEFT_OUT = re.compile(r"(?m)^# Table `(\w+)' is incompatible.*$")
 #: The last table, if iptables-save has failed at one of its rules.

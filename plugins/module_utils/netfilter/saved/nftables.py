@@ -8,12 +8,12 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files import limits
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
-from ansible_collections.metal.nodenet.plugins.module_utils.files.terminal import is_terminal_line
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import duration
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.nftables_json import listing_of_json
+from ...files import limits
+from ...files.content import InputError
+from ...files.terminal import is_terminal_line
+from ...messages import one_line, short_repr
+from ..nftables.spelling import duration
+from .nftables_json import listing_of_json
 
 _MIXED_WARNING = re.compile(r"# Warning: table \S{1,9} \S{1,256} is managed by iptables-nft, do not touch!\n")
 _REMARK = re.compile(r" # (?:handle \d+(?: progname .*)?|progname .*|count \d+)$")

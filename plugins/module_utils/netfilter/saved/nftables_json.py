@@ -10,10 +10,10 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, printable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import DORMANT, MAP, SET
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import duration
+from ...files.content import InputError
+from ...messages import one_line, printable
+from ..nftables.model import DORMANT, MAP, SET
+from ..nftables.spelling import duration
 
 _OPERATORS = ("&", "|", "^", "<<", ">>")
 _INTERFACES = ("iif", "oif", "iifname", "oifname")

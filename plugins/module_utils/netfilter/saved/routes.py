@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
+from ..kernel.routes import (
     LOCAL_TABLE,
     MAIN_TABLE,
     ROUTE_TYPES,
@@ -18,8 +18,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.rou
     named_table,
     with_next_hops,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ip_json import Entry
+from ..model import IPV4, IPV6
+from .ip_json import Entry
 
 _TABLES = {"local": LOCAL_TABLE, "main": MAIN_TABLE, "default": 253, "unspec": 0}
 _ORIGINS = {"redirect": 1, "kernel": 2, "boot": 3, "static": 4, "ra": 9, "zebra": 11, "bird": 12, "dhcp": 16,

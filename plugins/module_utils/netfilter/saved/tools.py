@@ -9,17 +9,11 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import SaveFormatError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import IptablesTools
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import (
-    NFT,
-    Iptables,
-    base_name,
-    check_complete,
-    parse_version,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
+from ..errors import SaveFormatError
+from ..kernel.backend import IptablesTools
+from ..kernel.iptables import NFT, Iptables, base_name, check_complete, parse_version
+from ..model import IPV4, IPV6
+from ..rules.save_format import Dump
 
 #: The version that is assumed if a file does not name one: the oldest that is supported.
 _OLDEST_VERSION = (1, 8, 7)

@@ -8,10 +8,10 @@ from __future__ import annotations
 import re
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import interfaces
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.interfaces import LocalRoute
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part, SavedFile
+from ...files.content import InputError
+from ...netfilter.kernel import interfaces
+from ...netfilter.kernel.interfaces import LocalRoute
+from ..part import Part, SavedFile
 
 
 def _routes(routes: Any) -> list[LocalRoute]:

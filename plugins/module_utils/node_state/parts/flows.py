@@ -7,9 +7,9 @@ from __future__ import annotations
 
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import udp_destinations
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
+from ...netfilter.kernel.conntrack import udp_destinations
+from ...netfilter.model import FAMILIES
+from ..part import Part
 
 
 class UdpFlows(NamedTuple):

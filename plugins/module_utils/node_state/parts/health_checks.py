@@ -9,13 +9,14 @@ import json
 import socket
 import time
 from collections.abc import Iterable, Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.listeners import NODE_LISTENERS
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ..part import Part
+from ..state import NodeState
+from .listeners import NODE_LISTENERS
 
 #: Seconds for one port, and for all of them.
 _TIMEOUT, _TOTAL_SECONDS = 2, 6
@@ -47,8 +48,6 @@ def ask_health_checks(node: NodeState, ports: Iterable[int]) -> None:
     """Add the answers to the state of a live node, unless it has them. A port for which no time is left has none."""
     if not node.is_live or node.has(HEALTH_ANSWERS) or not node.has(NODE_LISTENERS):
         return
-    # Modules that write do not need this import.
-    from concurrent.futures import ThreadPoolExecutor
 
     addresses = dict.fromkeys(sorted(ports), "")
     # IPv4 comes last, and replaces IPv6.

@@ -8,15 +8,10 @@ from __future__ import annotations
 import os
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import node_families
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import (
-    FELIX_PROGRAMS,
-    PROXY_PROGRAMS,
-    OtherProgram,
-    running_programs,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
+from ...netfilter.kernel.backend import node_families
+from ...netfilter.kernel.programs import FELIX_PROGRAMS, PROXY_PROGRAMS, OtherProgram, running_programs
+from ...netfilter.model import FAMILIES
+from ..part import Part
 
 HOSTNAME = Part("hostname", "host name", read=lambda _node: os.uname().nodename.strip().lower(), from_json=str,
                 unknown="")

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers, VirtualServer
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipvs import read_virtual_servers
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part, SavedFile
+from ...netfilter.ipvs import Servers, VirtualServer
+from ...netfilter.kernel.ipvs import read_virtual_servers
+from ...netfilter.saved.ipvs import read_ipvsadm
+from ..part import Part, SavedFile
 
 
 def _from_json(servers: Any) -> Servers | None:
@@ -17,8 +18,6 @@ def _from_json(servers: Any) -> Servers | None:
 
 
 def _parse(text: str, skipped: list[int]) -> Servers:
-    # A node compiles each import in each run, and does not need this one.
-    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipvs import read_ipvsadm
     return read_ipvsadm(text, skipped)
 
 

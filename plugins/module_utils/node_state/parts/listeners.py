@@ -8,19 +8,17 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.sockets import Listener, PodSockets
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.listeners import node_listeners, pod_sockets
+from ...netfilter.sockets import Listener, PodSockets
+from ..part import Part
 
 
 def _of_node(_node: object) -> list[Listener] | None:
-    # Modules that write do not need this import.
-    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.listeners import node_listeners
     return node_listeners()
 
 
 def _of_pods(_node: object) -> list[PodSockets] | None:
-    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.listeners import pod_sockets
     try:
         return pod_sockets()
     except (OSError, NetfilterError):

@@ -8,13 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
-    MOST_NEIGHBOURS,
-    FdbEntry,
-    Neighbour,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.rtnetlink import read_fdb, read_neighbours
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
+from ...netfilter.kernel.routes import MOST_NEIGHBOURS, FdbEntry, Neighbour
+from ...netfilter.kernel.rtnetlink import read_fdb, read_neighbours
+from ..part import Part
 
 _Entry = TypeVar("_Entry", Neighbour, FdbEntry)
 

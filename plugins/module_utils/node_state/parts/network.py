@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import LINK_SYSCTLS, Link, Route
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.rtnetlink import read_network
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import read_sysctl
+from ...netfilter.kernel.routes import LINK_SYSCTLS, Link, Route
+from ...netfilter.kernel.rtnetlink import read_network
+from ..part import Part
+from .sysctls import read_sysctl
 
 SYSCTLS = (
     *(f"net.ipv4.conf.all.{name}" for name in LINK_SYSCTLS), "net.ipv6.conf.all.forwarding",

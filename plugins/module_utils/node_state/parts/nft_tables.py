@@ -5,13 +5,12 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import nft_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part, SavedFile
+from ...netfilter.kernel.nft import nft_tables
+from ...netfilter.saved.nftables import read_nftables
+from ..part import Part, SavedFile
 
 
 def _parse(text: str, skipped: list[int]) -> dict[str, str]:
-    # A node compiles each import in each run, and does not need this one.
-    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.nftables import read_nftables
     return read_nftables(text, skipped)
 
 

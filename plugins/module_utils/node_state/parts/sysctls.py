@@ -7,8 +7,8 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.part import Part, SavedFile
+from ...files.content import InputError
+from ..part import Part, SavedFile
 
 
 def read_sysctl(path: str) -> str:

@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import SharedChain
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.newer import UNKNOWN_ADDITIONS, NewerVersion
+from ...finding import Finding
+from ...messages import one_line
+from ...netfilter.model import SharedChain
+from ..newer import UNKNOWN_ADDITIONS, NewerVersion
 
 _MOST_NAMED = 10
 #: Beyond the ranks of all rules in shared chains.

@@ -7,18 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    INSERT,
-    Chain,
-    DesiredState,
-    DesiredTable,
-    Jump,
-    Table,
-    Tables,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import same_chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.found import Additions, with_rules
+from ...netfilter.model import INSERT, Chain, DesiredState, DesiredTable, Jump, Table, Tables
+from ...netfilter.rules.compare import same_chain
+from ...netfilter.rules.text import target_of
+from .found import Additions, with_rules
 
 
 def state_with_additions(desired: DesiredState, current: Tables, additions: Additions) -> DesiredState:

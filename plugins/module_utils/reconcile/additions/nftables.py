@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftChain, NftSet, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import same_rule, without_counts
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.found import Additions, with_rules
+from ...netfilter.nftables.model import NftChain, NftSet, NftTable
+from ...netfilter.nftables.part import DesiredPart
+from ...netfilter.nftables.spelling import same_rule, without_counts
+from .found import Additions, with_rules
 
 
 def table_with_additions(desired: NftTable, current: NftTable, additions: Additions) -> NftTable:

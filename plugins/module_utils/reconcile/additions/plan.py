@@ -5,23 +5,20 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import EMPTY_TABLE, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.found import Additions, listed
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.iptables import state_with_additions
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.additions.nftables import (
-    part_with_additions,
-    table_with_additions,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane, DataplanePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.newer import NewerVersion
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.dataplane import NftablesDataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.dataplane import SharedTableDataplane
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.iptables import Iptables
+from ...netfilter.model import DesiredState
+from ...netfilter.nftables.model import EMPTY_TABLE, NftTable
+from ...netfilter.nftables.part import DesiredPart
+from ..context import RunContext
+from ..dataplane import Dataplane, DataplanePlan
+from ..iptables.dataplane import IptablesDataplane
+from ..newer import NewerVersion
+from ..nftables.dataplane import NftablesDataplane
+from ..shared_table.dataplane import SharedTableDataplane
+from .found import Additions, listed
+from .iptables import state_with_additions
+from .nftables import part_with_additions, table_with_additions
 
 
 def plan_with_additions(dataplane: Dataplane, context: RunContext, version: NewerVersion) -> DataplanePlan:

@@ -12,22 +12,13 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message, text_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import (
-    LockError,
-    NetfilterError,
-    ToolError,
-    ToolTimeoutError,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.contention import BusyError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import NFT, Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    CurrentSet,
-    Table,
-    Tables,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import (
+from ...finding import Message, text_of
+from ...netfilter.errors import LockError, NetfilterError, ToolError, ToolTimeoutError
+from ...netfilter.kernel.backend import CurrentRules
+from ...netfilter.kernel.busy.contention import BusyError
+from ...netfilter.kernel.iptables import NFT, Iptables
+from ...netfilter.model import CurrentSet, Table, Tables
+from ...netfilter.plan.sets import (
     SetChange,
     ipset_restore_input,
     keep_referenced_sets,
@@ -35,22 +26,16 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets 
     temporary_name,
     undo_sets,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import (
-    EMPTY_TABLE,
-    ChainWrite,
-    FamilyPlan,
-    TablePlan,
-    plan_family,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo import undo
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.expected_save import ExpectedSave
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import same_chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import Dump
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Summarized
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo, changed_since_check
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import FamilyState, PlannedChange
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.timings import PhaseTimer
+from ...netfilter.plan.tables import EMPTY_TABLE, ChainWrite, FamilyPlan, TablePlan, plan_family
+from ...netfilter.plan.undo import undo
+from ...netfilter.restore.expected_save import ExpectedSave
+from ...netfilter.restore.inputs import restore_inputs
+from ...netfilter.rules.compare import same_chain
+from ...netfilter.rules.save_format import Dump
+from ..dataplane import Summarized
+from ..failure import Undo, changed_since_check
+from ..timings import PhaseTimer
+from .change import FamilyState, PlannedChange
 
 #: Maximum number of chains in one restore, by backend. The run time of ``iptables-nft-restore`` grows with chains x
 #: lines of its input. The legacy tool writes the whole table each time, so it gets everything in one restore.

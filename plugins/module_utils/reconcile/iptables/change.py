@@ -8,23 +8,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import (
-    CurrentSet,
-    DesiredState,
-    Table,
-    Tables,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import (
-    SetChange,
-    temporary_name,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import (
-    EMPTY_TABLE,
-    FamilyPlan,
-    chains_after,
-)
+from ...netfilter.kernel.backend import CurrentRules
+from ...netfilter.kernel.ipset import Ipset
+from ...netfilter.model import CurrentSet, DesiredState, Table, Tables
+from ...netfilter.plan.sets import SetChange, temporary_name
+from ...netfilter.plan.tables import EMPTY_TABLE, FamilyPlan, chains_after
 
 
 class FamilyState(NamedTuple):

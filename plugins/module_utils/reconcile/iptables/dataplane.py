@@ -9,29 +9,25 @@ from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import CurrentRules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import Iptables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredState, Tables
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import ipset_family
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.state_text import (
-    render_current,
-    render_desired,
-    render_set,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import same_chain
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import native_table_in
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import FamilyState, PlannedChange
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.differences import summarize_differences
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.plan import IptablesPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import AddressName
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ...finding import Message
+from ...netfilter.kernel.backend import CurrentRules
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.ipset import Ipset
+from ...netfilter.kernel.iptables import Iptables
+from ...netfilter.kernel.programs import OtherProgram
+from ...netfilter.model import DesiredState, Tables
+from ...netfilter.plan.sets import ipset_family
+from ...netfilter.plan.state_text import render_current, render_desired, render_set
+from ...netfilter.rules.compare import same_chain
+from ...netfilter.rules.save_format import native_table_in
+from ...trace.compare.address_names import AddressName
+from ...trace.evaluate.rule_set import RuleSet
+from ..context import RunContext
+from ..dataplane import Dataplane
+from ..differences import Differences
+from .change import FamilyState, PlannedChange
+from .differences import summarize_differences
+from .plan import IptablesPlan
 
 
 class IptablesDataplane(NamedTuple):

@@ -9,10 +9,10 @@ import re
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, summarize_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import PlannedChange
+from ...netfilter.rules.compare import changed_rules
+from ...netfilter.rules.text import target_of
+from ..differences import Differences, summarize_kinds
+from .change import PlannedChange
 
 _counter = re.compile(r"-m nfacct --nfacct-name +\S+ ")
 

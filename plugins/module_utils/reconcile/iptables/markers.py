@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import DesiredTable
+from ...netfilter.model import DesiredTable
 
 #: kube-proxy's markers. All chains of Felix are markers. Each chain costs one process, and on the legacy backend a copy
 #: of its table.

@@ -8,37 +8,36 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import SaveFormatError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX, CurrentRules
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.iptables import LEGACY
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import has_placeholder
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.sets import keep_referenced_sets, plan_sets
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.summary import (
-    count_changes,
-    count_members,
-    plan_hash,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import EMPTY_TABLE, plan_family
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary, Summarized
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.change import FamilyState, PlannedChange
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.markers import markers_of
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import native_parts, nftables_tables
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import known_pods
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses
+from ...finding import Message
+from ...netfilter.diff_entry import DiffEntry
+from ...netfilter.errors import SaveFormatError
+from ...netfilter.kernel.backend import LEGACY_SUFFIX, CurrentRules
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.iptables import LEGACY
+from ...netfilter.kernel.native_rules import has_placeholder
+from ...netfilter.model import CurrentSet
+from ...netfilter.plan.diff import rule_diffs, set_diffs
+from ...netfilter.plan.sets import keep_referenced_sets, plan_sets
+from ...netfilter.plan.summary import count_changes, count_members, plan_hash
+from ...netfilter.plan.tables import EMPTY_TABLE, plan_family
+from ...netfilter.saved.native_tables import with_comments
+from ...node_state.from_kernel import KernelState
+from ...node_state.state import NodeState
+from ...trace.compare.traffic import RulesChange
+from ...trace.evaluate.rule_set import RuleSet
+from ...trace.model.host import Addresses
+from ..context import RunContext
+from ..dataplane import PlanSummary, Summarized
+from ..differences import Differences
+from ..failure import Undo
+from ..node_rules import native_parts, nftables_tables
+from ..traffic import known_pods
+from .apply import apply_all
+from .change import FamilyState, PlannedChange
+from .markers import markers_of
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.dataplane import IptablesDataplane
+    from .dataplane import IptablesDataplane
 
 
 class IptablesPlan:
@@ -147,8 +146,6 @@ class IptablesPlan:
     def apply(self, summarize: Callable[[], Summarized], undos: list[Undo]) -> Summarized:
         """Write the plan and verify it. Return the result of ``summarize``."""
         written = [change for change in self.changes if change]
-        # An audit writes nothing. See agent/imports.py.
-        from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.iptables.apply import apply_all
         result, dumps = apply_all(written, self._options.verify, self._timer, summarize,
                                   plan_check=self._options.plan_check, warnings=self._warnings, undos=undos)
         rules = [one.state.current for one in self.changes if not one]
@@ -165,10 +162,6 @@ def rules_digests(current: Sequence[CurrentRules]) -> dict[str, str]:
 
 def _plan(state: FamilyState, warnings: list[Message]) -> PlannedChange:
     if state.current.dump.converted_tables:
-        # Only saved files need this.
-        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.native_tables import (
-            with_comments,
-        )
         state = state._replace(current=state.current._replace(dump=with_comments(state.current.dump, state.desired)))
     plan = plan_family(state.current.dump.tables, state.desired)
     warnings += plan.warnings
@@ -200,7 +193,6 @@ def _diff(change: PlannedChange, dataplane: IptablesDataplane, limit: int) -> li
     removals = {name: rules for table in change.plan.tables for name, rules in table.removals.items()}
     # A diff above the limit shows only counts.
     titles = {} if 0 < limit < len(removals) else dataplane.titles(removals)
-    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs, set_diffs
     return [*set_diffs(change.sets, label, limit), *rule_diffs(change.plan, titles, label, limit)]
 
 

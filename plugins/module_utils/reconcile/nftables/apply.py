@@ -8,17 +8,15 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from contextlib import suppress
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.contention import BusyError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
-    current_generation,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan, plan_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.script import delete_chains, scripts
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import changed_since_check
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.busy.contention import BusyError
+from ...netfilter.kernel.fingerprint import current_generation
+from ...netfilter.kernel.nft import Nft
+from ...netfilter.nftables.listing import parse_table
+from ...netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ...netfilter.nftables.plan import TablePlan, plan_table
+from ...netfilter.nftables.script import delete_chains, scripts
+from ..failure import changed_since_check
 
 #: nft needs seconds to read a table with more chains.
 _LARGE = 1000

@@ -8,27 +8,20 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import table_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    EMPTY_TABLE,
-    NFT_FAMILIES,
-    NftTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import (
-    same_rules,
-    without_comment,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.apply import TableTool
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.plan import NftablesPlan, TableState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import KnownAddresses
+from ...finding import Message
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.nft import Nft
+from ...netfilter.kernel.programs import OtherProgram
+from ...netfilter.nftables.listing import table_text
+from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
+from ...netfilter.nftables.plan import TablePlan
+from ...netfilter.nftables.spelling import same_rules, without_comment
+from ...trace.compare.traffic import KnownAddresses
+from ..context import RunContext
+from ..dataplane import Dataplane
+from ..differences import Differences
+from .apply import TableTool
+from .plan import NftablesPlan, TableState
 
 
 class NftablesDataplane(NamedTuple):

@@ -9,35 +9,23 @@ from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from typing import TYPE_CHECKING, Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import (
-    current_generation,
-    nft_identity,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    EMPTY_TABLE,
-    NFT_FAMILIES,
-    NftTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import (
-    count_table_changes,
-    hash_tables,
-    owned_changes,
-    table_diff,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary, Summarized
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, summarize_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.apply import TableTool
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import read_node_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.nftables_changes import changed_part
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
+from ...netfilter.diff_entry import DiffEntry
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.fingerprint import current_generation, nft_identity
+from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES, NftTable
+from ...netfilter.nftables.summary import count_table_changes, hash_tables, owned_changes, table_diff
+from ...node_state.from_kernel import KernelState
+from ...trace.compare.nftables_changes import changed_part
+from ...trace.compare.traffic import RulesChange
+from ..context import RunContext
+from ..dataplane import PlanSummary, Summarized
+from ..differences import Differences, summarize_kinds
+from ..failure import Undo
+from ..node_rules import read_node_rules
+from .apply import TableTool
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.nftables.dataplane import NftablesDataplane
+    from .dataplane import NftablesDataplane
 
 
 class TableState(NamedTuple):

@@ -7,18 +7,15 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.fingerprint import current_generation
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft import Nft, TableHandles, read_handles
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.owned_part import part_to_restore
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import PartPlan, plan_part
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_script import (
-    flag_script,
-    part_script,
-)
+from ...netfilter.errors import NetfilterError, ToolError
+from ...netfilter.kernel.fingerprint import current_generation
+from ...netfilter.kernel.nft import Nft, TableHandles, read_handles
+from ...netfilter.nftables.listing import parse_table
+from ...netfilter.nftables.model import NFT_FAMILIES
+from ...netfilter.nftables.owned_part import part_to_restore
+from ...netfilter.nftables.part import DesiredPart
+from ...netfilter.nftables.part_plan import PartPlan, plan_part
+from ...netfilter.nftables.part_script import flag_script, part_script
 
 #: By address family.
 Plans = Mapping[str, PartPlan]

@@ -8,23 +8,23 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Message
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_chains import read_chains
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.programs import OtherProgram
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import table_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.owned_part import owned_part
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part import DesiredPart
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import PartPlan, plan_part
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.shared_chains import is_jump, is_own
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import Dataplane
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.apply import SharedTableTool
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.plan import SharedTablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import AddressName
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
+from ...finding import Message
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.kernel.nft_chains import read_chains
+from ...netfilter.kernel.programs import OtherProgram
+from ...netfilter.nftables.listing import table_text
+from ...netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ...netfilter.nftables.owned_part import owned_part
+from ...netfilter.nftables.part import DesiredPart
+from ...netfilter.nftables.part_plan import PartPlan, plan_part
+from ...netfilter.nftables.shared_chains import is_jump, is_own
+from ...node_state.from_kernel import KernelState
+from ...trace.compare.address_names import AddressName
+from ...trace.evaluate.rule_set import RuleSet
+from ..context import RunContext
+from ..dataplane import Dataplane
+from .apply import SharedTableTool
+from .plan import SharedTablePlan
 
 
 class SharedTableDataplane(NamedTuple):

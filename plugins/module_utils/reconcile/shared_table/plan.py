@@ -9,33 +9,23 @@ from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.conntrack import FlowSelector
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    EMPTY_TABLE,
-    NFT_FAMILIES,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.part_plan import PartPlan
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import (
-    count_table_changes,
-    hash_tables,
-    owned_changes,
-    table_diff,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.context import RunContext
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.dataplane import PlanSummary, Summarized
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.differences import Differences, summarize_kinds
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.failure import Undo
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.node_rules import for_trace, read_node_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.apply import Plans, SharedTableTool
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange
+from ...netfilter.diff_entry import DiffEntry
+from ...netfilter.errors import NetfilterError
+from ...netfilter.kernel.conntrack import FlowSelector
+from ...netfilter.nftables.model import EMPTY_TABLE, NFT_FAMILIES
+from ...netfilter.nftables.part_plan import PartPlan
+from ...netfilter.nftables.summary import count_table_changes, hash_tables, owned_changes, table_diff
+from ...node_state.from_kernel import KernelState
+from ...trace.compare.traffic import RulesChange
+from ..context import RunContext
+from ..dataplane import PlanSummary, Summarized
+from ..differences import Differences, summarize_kinds
+from ..failure import Undo
+from ..node_rules import for_trace, read_node_rules
+from .apply import Plans, SharedTableTool
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.shared_table.dataplane import (
-        SharedTableDataplane,
-    )
+    from .dataplane import SharedTableDataplane
 
 #: It translates connections to services before the rules of a shared table see them.
 _PROXY_TABLE = "kube-proxy"

@@ -8,17 +8,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe import describe_addresses
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    Ranges,
-    intersect,
-    intervals,
-    single,
-    subtract,
-    union,
-)
+from ...netfilter.rules.addresses import BITS
+from ..evaluate.rule_set import RuleSet
+from ..model.describe import describe_addresses
+from ..model.ranges import Ranges, intersect, intervals, single, subtract, union
 
 
 class AddressName(NamedTuple):

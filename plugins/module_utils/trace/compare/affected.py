@@ -13,25 +13,11 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.compare import changed_rules
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-    intersect,
-    only,
-    single,
-    subtract,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
-    ACCEPT,
-    NAT_PRIORITIES,
-    NO_MATCH,
-    BaseChain,
-    RuleTable,
-)
+from ...netfilter.rules.compare import changed_rules
+from ..evaluate.rule_set import RuleSet
+from ..model.packets import Branch, Packets
+from ..model.ranges import ANY, Ranges, intersect, only, single, subtract, union
+from ..model.rules import ACCEPT, NAT_PRIORITIES, NO_MATCH, BaseChain, RuleTable
 
 #: Up to so many addresses are handled together. The time for more grows with the square of their number.
 _MANY_ADDRESSES = 16

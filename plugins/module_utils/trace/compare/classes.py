@@ -10,24 +10,12 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import partial
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.diagrams import ANSWERS, Diagrams, Node
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    DESTINATION,
-    IN_INTERFACE,
-    OUT_INTERFACE,
-    Branch,
-    Packets,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-    contains,
-    intersect,
-    only,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT
+from ..evaluate.path import End
+from ..model.assumptions import Assumption
+from ..model.diagrams import ANSWERS, Diagrams, Node
+from ..model.packets import DESTINATION, IN_INTERFACE, OUT_INTERFACE, Branch, Packets
+from ..model.ranges import ANY, Ranges, contains, intersect, only
+from ..model.rules import ACCEPT
 
 #: Shares are rounded to this many digits, because the kernel rounds probabilities.
 _DIGITS = 6

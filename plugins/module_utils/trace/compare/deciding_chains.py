@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, Ranges
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT
+from ..evaluate.path import End
+from ..model.packets import Branch
+from ..model.ranges import ANY, Ranges
+from ..model.rules import DNAT
 
 
 def chains_by_receiver(ends: Iterable[End]) -> dict[tuple[Ranges, Ranges], list[str]]:

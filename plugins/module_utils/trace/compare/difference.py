@@ -9,42 +9,17 @@ from collections.abc import Collection, Iterable, Iterator
 from itertools import chain
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.affected import (
-    AffectedDestinations,
-    Destination,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classes import (
-    PacketClass,
-    Shares,
-    changed_classes,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import (
-    MOST_DESTINATIONS,
-    MOST_STEPS,
-    Budget,
-    BudgetError,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    DESTINATION_PORT,
-    PROTOCOL,
-    STATES,
-    Packets,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    complement,
-    intersect,
-    intervals,
-    single,
-    subtract,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ...netfilter.errors import NetfilterError
+from ...netfilter.model import IPV4
+from ..evaluate.path import trace
+from ..evaluate.rule_set import RuleSet
+from ..evaluate.summaries import Summaries
+from ..model.limits import MOST_DESTINATIONS, MOST_STEPS, Budget, BudgetError
+from ..model.packets import DESTINATION_PORT, PROTOCOL, STATES, Packets
+from ..model.ranges import ANY, complement, intersect, intervals, single, subtract, union
+from ..model.values import network_ranges
+from .affected import AffectedDestinations, Destination
+from .classes import PacketClass, Shares, changed_classes
 
 #: The budget grows with each address that compared packets arrive at, because work in proportion to the number of
 #: endpoints is expected.

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP, REJECT
+from ..model.rules import ACCEPT, DROP, REJECT
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classes import Outcome, Shares
+    from .classes import Outcome, Shares
 
 #: What happens to connections. ``DELIVERED``: an endpoint gets them. ``UNTRANSLATED``: they keep their destination.
 DELIVERED, UNTRANSLATED, DROPPED, REJECTED, UNKNOWN = "delivered", "untranslated", "dropped", "rejected", "unknown"

@@ -11,14 +11,10 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterable
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import (
-    EMPTY_TABLE,
-    NftChain,
-    NftTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.plan import TablePlan
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, contains
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
+from ...netfilter.nftables.model import EMPTY_TABLE, NftChain, NftTable
+from ...netfilter.nftables.plan import TablePlan
+from ..model.ranges import Ranges, contains
+from ..model.values import address_number
 
 _targets = re.compile(r"(?:jump|goto) ([^\s,]+)").findall
 

@@ -10,49 +10,20 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import (
-    AddressName,
-    containing,
-    describe_by_names,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classes import Outcome, PacketClass, Shares
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.deciding_chains import chains_by_receiver
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.difference import (
-    TrafficChange,
-    compare_traffic,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effects import (
-    DELIVERED,
-    EFFECTS,
-    MASQUERADED,
-    UNKNOWN,
-    UNMASQUERADED,
-    UNTRANSLATED,
-    effects,
-    result_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import RulesChange, TrafficEffects
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, trace
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe import (
-    LOCALHOST,
-    THIS_NODE,
-    describe_endpoint,
-    describe_protocol,
-    describe_sources,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import Budget
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-    complement,
-    intersect,
-    subtract,
-    union,
-)
+from ...netfilter.errors import NetfilterError
+from ..evaluate.path import End, trace
+from ..evaluate.rule_set import RuleSet
+from ..evaluate.summaries import Summaries
+from ..model.describe import LOCALHOST, THIS_NODE, describe_endpoint, describe_protocol, describe_sources
+from ..model.limits import MOST_DESTINATIONS, MOST_STEPS, Budget
+from ..model.packets import Packets
+from ..model.ranges import ANY, Ranges, complement, intersect, subtract, union
+from .address_names import AddressName, containing, describe_by_names
+from .classes import Outcome, PacketClass, Shares
+from .deciding_chains import chains_by_receiver
+from .difference import TrafficChange, compare_traffic
+from .effects import DELIVERED, EFFECTS, MASQUERADED, UNKNOWN, UNMASQUERADED, UNTRANSLATED, effects, result_of
+from .traffic import RulesChange, TrafficEffects
 
 #: Of longer lists, only the endpoints that change are named.
 _MAX_ENDPOINTS = 4
@@ -90,9 +61,14 @@ class _Comparison:
             return []
 
 
-def described_traffic(changes: Iterable[RulesChange], service_of: Callable[[str], str], limit: int,
-                      budget: Budget) -> TrafficEffects:
-    """Return the result of ``traffic_of``."""
+def traffic_of(changes: Iterable[RulesChange], service_of: Callable[[str], str], limit: int = MOST_DESTINATIONS,
+               budget: Budget | None = None) -> TrafficEffects:
+    """Return the field ``traffic``. An unfinished comparison has the changes that were found, and the reason.
+
+    ``service_of`` returns the service that a rule names; empty if it names none. ``limit``: how many destinations are
+    compared in each address family.
+    """
+    budget = budget or Budget(MOST_STEPS)
     try:
         comparisons = [_Comparison(rules, limit, budget) for rules in changes]
     except NetfilterError as error:

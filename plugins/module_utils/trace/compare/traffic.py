@@ -5,22 +5,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from typing import Any, NamedTuple, TypedDict
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.address_names import (
-    AddressName,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import (
-    MOST_DESTINATIONS,
-    MOST_STEPS,
-    Budget,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-)
+from ..evaluate.rule_set import RuleSet
+from ..model.ranges import ANY, Ranges
+from .address_names import AddressName
 
 
 class KnownAddresses(NamedTuple):
@@ -56,18 +46,6 @@ class TrafficEffects(TypedDict):
     #: The number of changes by effect.
     effects: dict[str, int]
     changes: list[dict[str, Any]]
-
-
-def traffic_of(changes: Iterable[RulesChange], service_of: Callable[[str], str], limit: int = MOST_DESTINATIONS,
-               budget: Budget | None = None) -> TrafficEffects:
-    """Return the field. If the comparison cannot be finished, it has the changes that were found, and the reason.
-
-    ``service_of`` returns the service that a rule names; empty if it names none. ``limit``: how many destinations are
-    compared in each address family.
-    """
-    # Rules that are as they should be need no comparison, and its code is large.
-    from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows import described_traffic
-    return described_traffic(changes, service_of, limit, budget or Budget(MOST_STEPS))
 
 
 def unfinished_of(traffic: Mapping[str, Any]) -> str:

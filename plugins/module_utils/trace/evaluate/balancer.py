@@ -8,38 +8,16 @@ from __future__ import annotations
 from collections.abc import Iterator
 from functools import cached_property
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import (
-    Servers,
-    is_ipv6_server,
-    split_key,
-    split_port,
-    weight_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.actions import translate_destination
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import check_branches
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    DESTINATION,
-    DESTINATION_PORT,
-    PROTOCOL,
-    Branch,
-    Step,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, members, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
-    ACCEPT,
-    DNAT,
-    REJECT,
-    UNKNOWN,
-    Verdict,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import in_field, split_all
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
-    address_number,
-    network_ranges,
-    protocol_number,
-)
+from ...netfilter.ipvs import Servers, is_ipv6_server, split_key, split_port, weight_of
+from ...netfilter.model import IPV6
+from ..model.actions import translate_destination
+from ..model.assumptions import Assumption
+from ..model.limits import check_branches
+from ..model.packets import DESTINATION, DESTINATION_PORT, PROTOCOL, Branch, Step
+from ..model.ranges import ANY, members, single
+from ..model.rules import ACCEPT, DNAT, REJECT, UNKNOWN, Verdict
+from ..model.splits import in_field, split_all
+from ..model.values import address_number, network_ranges, protocol_number
 
 #: What steps have as their table.
 IPVS_TABLE = "ipvs"

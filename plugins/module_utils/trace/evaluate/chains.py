@@ -7,17 +7,10 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import (
-    MOST_COMPARISONS,
-    TraceLimitError,
-    check_branches,
-    merged,
-    state_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Step
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
+from ...netfilter.errors import NetfilterError
+from ..model.limits import MOST_COMPARISONS, TraceLimitError, check_branches, merged, state_of
+from ..model.packets import Branch, Step
+from ..model.rules import (
     CONTINUE,
     DNAT,
     DROP,
@@ -34,9 +27,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules im
     Rule,
     Verdict,
 )
+from .rule_set import RuleSet
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
+    from .summaries import Summaries
 
 #: The kernel allows fewer jumps on the way to a rule.
 _MAX_DEPTH = 100

@@ -10,23 +10,11 @@ import re
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, printable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import not_evaluated
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.later_packets import LaterPackets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, NodePath
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import TCP
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    IN_INTERFACE,
-    NEW,
-    SOURCE,
-    Branch,
-    Packets,
-    Step,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+from ...messages import one_line, printable
+from ...netfilter.model import IPV6
+from ..model.assumptions import Assumption
+from ..model.packets import IN_INTERFACE, NEW, SOURCE, Branch, Packets, Step
+from ..model.ranges import (
     ANY,
     LOOPBACK_INTERFACE,
     NO_INTERFACE,
@@ -38,10 +26,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     single,
     subtract,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import NO_ROUTE, UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, UNKNOWN
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import assume
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK
+from ..model.routing import NO_ROUTE, UNICAST
+from ..model.rules import ACCEPT, UNKNOWN
+from ..model.splits import assume
+from ..model.values import LOOPBACK
+from .forwarding import not_evaluated
+from .later_packets import LaterPackets
+from .path import End, NodePath
+from .rule_set import RuleSet
+from .tracking import TCP
 
 _WITH_REPLIES = (TCP, single(17), single(132))
 #: The interfaces that can lead to other hosts.

@@ -7,40 +7,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route, table_name
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    DESTINATION,
-    IN_INTERFACE,
-    OUT_INTERFACE,
-    SOURCE,
-    Branch,
-    Step,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    NO_INTERFACE,
-    interface_names,
-    intersect,
-    only_interface,
-    subtract,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import (
-    MAIN_TABLE,
-    NO_ROUTE,
-    RECEIVED,
-    UNICAST,
-    Routing,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP, UNKNOWN, Verdict
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import (
-    assume,
-    in_field,
-    split_all,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK, network_ranges
+from ...netfilter.kernel.routes import Route, table_name
+from ...netfilter.model import IPV4
+from ..model.assumptions import Assumption
+from ..model.host import Host
+from ..model.packets import DESTINATION, IN_INTERFACE, OUT_INTERFACE, SOURCE, Branch, Step
+from ..model.ranges import NO_INTERFACE, interface_names, intersect, only_interface, subtract, union
+from ..model.routing import MAIN_TABLE, NO_ROUTE, RECEIVED, UNICAST, Routing
+from ..model.rules import ACCEPT, DROP, UNKNOWN, Verdict
+from ..model.splits import assume, in_field, split_all
+from ..model.values import LOOPBACK, network_ranges
 
 #: The effects of steps in which the kernel itself drops packets.
 FORWARDING, UNROUTABLE, REVERSE_PATH, MARTIAN = "forwarding-off", "no-route", "rp-filter", "martian"

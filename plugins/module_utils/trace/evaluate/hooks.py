@@ -10,36 +10,19 @@ from functools import lru_cache, partial
 from itertools import groupby
 from typing import TYPE_CHECKING
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.balancer import IPVS_PRIORITIES
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.chains import Walk
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import route_output
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import (
-    divide_for_nat,
-    repeat_translation,
-    track,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import merged, state_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    IN_INTERFACE,
-    OUT_INTERFACE,
-    Branch,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
-    ACCEPT,
-    CONNTRACK_PRIORITY,
-    NAT,
-    NAT_PRIORITIES,
-    ROUTE,
-    UNKNOWN,
-    BaseChain,
-    Verdict,
-)
+from ..model.assumptions import Assumption
+from ..model.limits import merged, state_of
+from ..model.packets import IN_INTERFACE, OUT_INTERFACE, Branch
+from ..model.ranges import ANY
+from ..model.rules import ACCEPT, CONNTRACK_PRIORITY, NAT, NAT_PRIORITIES, ROUTE, UNKNOWN, BaseChain, Verdict
+from .balancer import IPVS_PRIORITIES
+from .chains import Walk
+from .forwarding import route_output
+from .rule_set import RuleSet
+from .tracking import divide_for_nat, repeat_translation, track
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
+    from .summaries import Summaries
 
 #: Something that the kernel calls, with its name.
 _Stage = tuple[str, Callable[[Branch], list[Verdict]]]

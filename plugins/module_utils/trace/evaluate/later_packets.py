@@ -8,17 +8,9 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import (
-    LOST_REPLY,
-    UNROUTABLE,
-    dropped,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, NodePath
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.tracking import TCP
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import state_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
+from ..model.assumptions import Assumption
+from ..model.limits import state_of
+from ..model.packets import (
     DESTINATION,
     DESTINATION_PORT,
     ESTABLISHED,
@@ -30,18 +22,14 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
     Branch,
     Packets,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    LOOPBACK_INTERFACE,
-    NO_INTERFACE,
-    intersect,
-    only,
-    only_interface,
-    subtract,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, DROP
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import assume
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import CLIENT_PORTS
+from ..model.ranges import ANY, LOOPBACK_INTERFACE, NO_INTERFACE, intersect, only, only_interface, subtract
+from ..model.rules import ACCEPT, DROP
+from ..model.splits import assume
+from ..model.values import CLIENT_PORTS
+from .forwarding import LOST_REPLY, UNROUTABLE, dropped
+from .path import End, NodePath
+from .rule_set import RuleSet
+from .tracking import TCP
 
 
 class _Flow(NamedTuple):

@@ -8,18 +8,14 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import not_evaluated
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    IN_INTERFACE,
-    OUT_INTERFACE,
-    Branch,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import interface_names, intersect
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, BaseChain, Verdict
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import assume
+from ..model.assumptions import Assumption
+from ..model.packets import IN_INTERFACE, OUT_INTERFACE, Branch
+from ..model.ranges import interface_names, intersect
+from ..model.routing import Routing
+from ..model.rules import ACCEPT, BaseChain, Verdict
+from ..model.splits import assume
+from .forwarding import not_evaluated
+from .rule_set import RuleSet
 
 #: Conditions that a tag changes.
 _sees_tag = re.compile(r"\b(?:vlan|8021q|8021ad|ether type|meta protocol)\b").search

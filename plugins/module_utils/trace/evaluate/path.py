@@ -9,8 +9,23 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import TYPE_CHECKING, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwarding import (
+from ...netfilter.kernel.routes import Route
+from ..model.packets import DESTINATION, IN_INTERFACE, INVALID, OUT_INTERFACE, SOURCE, Branch, Packets
+from ..model.ranges import (
+    ANY,
+    LOOPBACK_INTERFACE,
+    NO_INTERFACE,
+    Ranges,
+    interface_names,
+    only_interface,
+    single,
+    subtract,
+    union,
+)
+from ..model.routing import RECEIVED, UNICAST, Routing
+from ..model.rules import ACCEPT, LATE_FORWARD, LATE_PREROUTING, Verdict
+from ..model.splits import decided
+from .forwarding import (
     BRIDGE,
     arrive,
     bridge_bypass,
@@ -22,40 +37,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.forwa
     route_output,
     stays_on_bridge,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.hooks import Hooks
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.lower_links import on_lower_links
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    DESTINATION,
-    IN_INTERFACE,
-    INVALID,
-    OUT_INTERFACE,
-    SOURCE,
-    Branch,
-    Packets,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    LOOPBACK_INTERFACE,
-    NO_INTERFACE,
-    Ranges,
-    interface_names,
-    only_interface,
-    single,
-    subtract,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import RECEIVED, UNICAST, Routing
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
-    ACCEPT,
-    LATE_FORWARD,
-    LATE_PREROUTING,
-    Verdict,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import decided
+from .hooks import Hooks
+from .lower_links import on_lower_links
+from .rule_set import RuleSet
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.summaries import Summaries
+    from .summaries import Summaries
 
 
 class End(NamedTuple):

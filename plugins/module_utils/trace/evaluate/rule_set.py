@@ -10,19 +10,19 @@ from copy import copy
 from functools import lru_cache
 from typing import TYPE_CHECKING, Any, Union
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.ipvs import Servers
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.balancer import Balancer
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Addresses, FindSet, Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, members
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import BaseChain, RuleTable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_iptables import IptablesTable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_nftables import NftablesTable
+from ...netfilter.ipvs import Servers
+from ...netfilter.model import Table
+from ...netfilter.nftables.model import NftTable
+from ..model.host import Addresses, FindSet, Host
+from ..model.ranges import Ranges, members
+from ..model.routing import Routing
+from ..model.rules import BaseChain, RuleTable
+from ..parse.from_iptables import IptablesTable
+from ..parse.from_nftables import NftablesTable
+from .balancer import Balancer
 
 if TYPE_CHECKING:
-    from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_mixed import NativePart
+    from ..parse.from_mixed import NativePart
 
 #: Tables by name. Those of nftables have their family in the name, such as ``inet firewalld``.
 AnyTables = Mapping[str, Union[Table, NftTable]]

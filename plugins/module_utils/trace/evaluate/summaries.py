@@ -12,28 +12,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Optional
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.diagrams import ANSWERS, Diagrams, Node
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import Budget, state_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    DESTINATION,
-    DESTINATION_PORT,
-    ICMP_TYPE,
-    PROTOCOL,
-    SOURCE_PORT,
-    Branch,
-    Packets,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, only, only_interface, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
-    CONTINUE,
-    GOTO,
-    JUMP,
-    NO_MATCH,
-    RETURN,
-    Rule,
-    RuleTable,
-    Verdict,
-)
+from ..model.diagrams import ANSWERS, Diagrams, Node
+from ..model.limits import Budget, state_of
+from ..model.packets import DESTINATION, DESTINATION_PORT, ICMP_TYPE, PROTOCOL, SOURCE_PORT, Branch, Packets
+from ..model.ranges import ANY, only, only_interface, union
+from ..model.rules import CONTINUE, GOTO, JUMP, NO_MATCH, RETURN, Rule, RuleTable, Verdict
 
 #: The packets for each verdict and new mark. None for a chain that must be evaluated rule by rule.
 _Summary = Optional[Mapping[tuple[str, int], Node]]

@@ -7,8 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
+from ...netfilter.model import IPV6
+from ..model.packets import (
     DESTINATION,
     DESTINATION_PORT,
     ICMP_TYPE,
@@ -23,7 +23,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
     UNTRACKED,
     Branch,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import single, union
+from ..model.ranges import single, union
 
 _ICMPV6 = 58
 _ICMP = union([single(1), single(_ICMPV6)])

@@ -5,18 +5,13 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import UNTRACKED, Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-    only_interface,
-    subtract,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, CONTINUE, DROP, Verdict
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import divide_by_translation
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import LOOPBACK, network_ranges
+from ...netfilter.model import IPV4, IPV6
+from .host import Host
+from .packets import UNTRACKED, Branch
+from .ranges import ANY, Ranges, only_interface, subtract
+from .rules import ACCEPT, CONTINUE, DROP, Verdict
+from .splits import divide_by_translation
+from .values import LOOPBACK, network_ranges
 
 ALL_BITS = 0xFFFFFFFF
 _LOOPBACK_ADDRESS = {IPV4: network_ranges("127.0.0.1"), IPV6: network_ranges("::1")}

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges
+from .ranges import Ranges
 
 
 @dataclass(frozen=True, order=True)

@@ -11,34 +11,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    ESTABLISHED,
-    NEW,
-    RELATED,
-    TCP_FLAGS,
-    Branch,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    NO_INTERFACE,
-    Ranges,
-    complement,
-    intersect,
-    only,
-    only_interface,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import UNICAST
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import (
-    Parts,
-    Split,
-    assume,
-    decided,
-    split_original,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import MULTICAST
+from . import packets as field
+from .host import Host
+from .packets import ESTABLISHED, NEW, RELATED, TCP_FLAGS, Branch
+from .ranges import NO_INTERFACE, Ranges, complement, intersect, only, only_interface, union
+from .routing import UNICAST
+from .rules import DNAT
+from .splits import Parts, Split, assume, decided, split_original
+from .values import MULTICAST
 
 #: The flags that packets of a TCP connection can have, by state.
 _POSSIBLE_FLAGS = {NEW: [TCP_FLAGS["SYN"]], ESTABLISHED: [

@@ -8,11 +8,11 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import BITS
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+from ...messages import printable
+from ...netfilter.model import IPV4
+from ...netfilter.rules.addresses import BITS
+from .host import Host
+from .ranges import (
     ANY,
     Ranges,
     complement,

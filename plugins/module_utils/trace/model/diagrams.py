@@ -17,17 +17,10 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from typing import Any
 from weakref import WeakValueDictionary
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import Budget
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-    intersect,
-    intervals,
-    single,
-    union,
-)
+from ...netfilter.errors import NetfilterError
+from . import packets as field
+from .limits import Budget
+from .ranges import ANY, Ranges, intersect, intervals, single, union
 
 #: The position of a field in ``Packets``, or an ``Assumption``.
 Variable = Hashable

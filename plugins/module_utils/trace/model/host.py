@@ -10,12 +10,12 @@ from functools import lru_cache
 from socket import AF_INET, AF_INET6, inet_ntop
 from typing import NamedTuple, Optional
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import family_of
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, Ranges, single, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.routing import Routing
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import MULTICAST, network_ranges
+from ...netfilter.model import IPV4, CurrentSet
+from ...netfilter.rules.addresses import family_of
+from ...node_state.state import NodeState
+from .ranges import ANY, Ranges, single, union
+from .routing import Routing
+from .values import MULTICAST, network_ranges
 
 #: Addresses that always stand for all hosts of a network: 255.255.255.255 and 0.0.0.0.
 _BROADCAST = (0xFFFFFFFF, 0)

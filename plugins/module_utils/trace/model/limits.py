@@ -5,9 +5,9 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
+from ...netfilter.errors import NetfilterError
+from .assumptions import Assumption
+from .packets import Branch
 
 #: How many branches packets can have at one rule, and how often a trace can compare a branch with a rule.
 MOST_BRANCHES, MOST_COMPARISONS = 10_000, 500_000

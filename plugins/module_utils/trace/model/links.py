@@ -7,14 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Link
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    Ranges,
-    interface_names,
-    intersect,
-    only_interface,
-    union,
-)
+from ...netfilter.kernel.routes import Link
+from .ranges import Ranges, interface_names, intersect, only_interface, union
 
 #: Links that pass their frames to a link below, and those that have ports.
 _UPPER = ("vlan", "macvlan", "macvtap", "ipvlan", "ipvtap", "macsec", "dsa", "ipoib")

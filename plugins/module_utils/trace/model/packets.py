@@ -8,16 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import Route
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    Ranges,
-    intersect,
-    single,
-    subtract,
-    union,
-)
+from ...netfilter.kernel.routes import Route
+from .assumptions import Assumption
+from .ranges import ANY, Ranges, intersect, single, subtract, union
 
 #: The numbers of connection-tracking states in ``Packets.state``.
 STATES = {"INVALID": 0, "NEW": 1, "ESTABLISHED": 2, "RELATED": 3, "UNTRACKED": 4}

@@ -10,36 +10,16 @@ from collections.abc import Iterable, Iterator, Mapping
 from functools import lru_cache
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.routes import (
-    LOCAL_TABLE,
-    Route,
-    table_name,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.network import Network
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.links import Links
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch, Packets
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    ANY,
-    NO_INTERFACE,
-    Ranges,
-    interface_names,
-    intersect,
-    only_interface,
-    single,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import (
-    Split,
-    assume,
-    decided,
-    in_field,
-    never,
-    split_all,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges
+from ...netfilter.kernel.routes import LOCAL_TABLE, Route, table_name
+from ...netfilter.model import IPV6
+from ...node_state.parts.network import Network
+from . import packets as field
+from .assumptions import Assumption
+from .links import Links
+from .packets import Branch, Packets
+from .ranges import ANY, NO_INTERFACE, Ranges, interface_names, intersect, only_interface, single, union
+from .splits import Split, assume, decided, in_field, never, split_all
+from .values import network_ranges
 
 #: Types of routes to this node.
 RECEIVED = ("local", "broadcast", "anycast", "multicast")

@@ -8,9 +8,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import NamedTuple, Protocol
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, Ranges
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Split, assume
+from .packets import Branch
+from .ranges import ANY, Ranges
+from .splits import Split, assume
 
 #: Verdicts. ``CONTINUE``: the packets go on with the next statement or rule. ``NO_MATCH``: with the next rule.
 CONTINUE, NO_MATCH, ACCEPT, DROP, REJECT, RETURN = "", "NO MATCH", "ACCEPT", "DROP", "REJECT", "RETURN"

@@ -7,13 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.assumptions import Assumption
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    DESTINATION,
-    DESTINATION_PORT,
-    Branch,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import Ranges, intersect, only, subtract
+from .assumptions import Assumption
+from .packets import DESTINATION, DESTINATION_PORT, Branch
+from .ranges import Ranges, intersect, only, subtract
 
 #: The packets that match, and all others.
 Parts = tuple["Branch | None", "Branch | None"]

@@ -8,14 +8,9 @@ from __future__ import annotations
 import socket
 from functools import lru_cache
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.addresses import (
-    BITS,
-    number,
-    parse_address,
-    parse_network,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, Ranges, single
+from ...netfilter.model import IPV4, IPV6
+from ...netfilter.rules.addresses import BITS, number, parse_address, parse_network
+from .ranges import ANY, Ranges, single
 
 _PROTOCOLS = {"icmp": 1, "igmp": 2, "tcp": 6, "udp": 17, "dccp": 33, "ipv6": 41, "gre": 47, "esp": 50, "ah": 51,
               "ipv6-icmp": 58, "icmpv6": 58,

@@ -10,30 +10,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from heapq import merge
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import LEGACY_SUFFIX
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import Match, Meaning, meanings
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import members, single, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
-    ACCEPT,
-    FILTER,
-    NAT,
-    NAT_PRIORITIES,
-    ROUTE,
-    BaseChain,
-    Rule,
-    unreadable_rule,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables_conditions import conditions_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables_targets import (
-    WITHOUT_EFFECT,
-    changes_only_mark,
-    statement_of,
-)
+from ...netfilter.kernel.backend import LEGACY_SUFFIX
+from ...netfilter.model import Table
+from ...netfilter.rules.meaning import Match, Meaning, meanings
+from ...netfilter.rules.text import target_of
+from ..model.host import Host
+from ..model.packets import Branch
+from ..model.ranges import members, single, union
+from ..model.rules import ACCEPT, FILTER, NAT, NAT_PRIORITIES, ROUTE, BaseChain, Rule, unreadable_rule
+from ..model.values import address_number
+from .iptables_conditions import conditions_of
+from .iptables_targets import WITHOUT_EFFECT, changes_only_mark, statement_of
 
 _HOOKS = ("PREROUTING", "INPUT", "FORWARD", "OUTPUT", "POSTROUTING")
 #: Those of ``iptables-nft``. The legacy backend calls ``security`` before ``nat`` in INPUT.

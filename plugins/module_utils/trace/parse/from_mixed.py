@@ -8,17 +8,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import (
-    CHAIN_PREFIXES,
-    has_placeholder,
-    is_placeholder,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Table
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import Rule
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_iptables import IptablesTable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.from_nftables import NftablesTable
+from ...netfilter.kernel.native_rules import CHAIN_PREFIXES, has_placeholder, is_placeholder
+from ...netfilter.model import Table
+from ...netfilter.nftables.model import NftTable
+from ..model.host import Host
+from ..model.rules import Rule
+from .from_iptables import IptablesTable
+from .from_nftables import NftablesTable
 
 
 class NativePart:

@@ -9,22 +9,16 @@ import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import product
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line, short_repr
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import element_text
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NftTable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, interface_names, union
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
-    LATE_FORWARD,
-    LATE_PREROUTING,
-    BaseChain,
-    Rule,
-    unreadable_rule,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_number
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.nftables_rules import RuleParser
+from ...messages import one_line, short_repr
+from ...netfilter.errors import NetfilterError
+from ...netfilter.nftables.listing import element_text
+from ...netfilter.nftables.model import NftTable
+from ..model.host import Host
+from ..model.packets import Branch
+from ..model.ranges import ANY, interface_names, union
+from ..model.rules import LATE_FORWARD, LATE_PREROUTING, BaseChain, Rule, unreadable_rule
+from ..model.values import address_number
+from .nftables_rules import RuleParser
 
 _HOOK = re.compile(r"type (\w+) hook (\w+) (?:device (\S+) |devices = \{(.*?)\} )?priority (-?\w+)(?: ([+-] \d+))?;"
                    r"(?: policy (\w+);)?")

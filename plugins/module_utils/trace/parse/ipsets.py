@@ -7,17 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, CurrentSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    Ranges,
-    interface_names,
-    single,
-    subtract,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import network_ranges, protocol_number
+from ...netfilter.model import IPV4, CurrentSet
+from ..model import packets as field
+from ..model.host import Host
+from ..model.ranges import Ranges, interface_names, single, subtract, union
+from ..model.values import network_ranges, protocol_number
 
 #: Protocols whose ports can be members.
 _WITH_PORTS = ("tcp", "udp", "sctp", "udplite")

@@ -7,48 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import Match, Meaning
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.options import Option
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.conditions import (
-    in_original,
-    in_reply,
-    in_state,
-    of_connection,
-    with_history,
-    with_tcp_flags,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    STATES,
-    TCP_FLAGS,
-    Branch,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    interface_names,
-    single,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, SNAT, Condition
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import (
-    Split,
-    always,
-    assume,
-    in_any,
-    in_field,
-    negate,
-    never,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
-    network_ranges,
-    port_range,
-    protocol_number,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.iptables_matches import (
-    DEPENDENT_OPTIONS,
-    SINGLE_OPTIONS,
-    option_text,
-)
+from ...netfilter.rules.meaning import Match, Meaning
+from ...netfilter.rules.options import Option
+from ..model import packets as field
+from ..model.conditions import in_original, in_reply, in_state, of_connection, with_history, with_tcp_flags
+from ..model.host import Host
+from ..model.packets import STATES, TCP_FLAGS, Branch
+from ..model.ranges import interface_names, single, union
+from ..model.rules import DNAT, SNAT, Condition
+from ..model.splits import Split, always, assume, in_any, in_field, negate, never
+from ..model.values import network_ranges, port_range, protocol_number
+from .iptables_matches import DEPENDENT_OPTIONS, SINGLE_OPTIONS, option_text
 
 _FLAGS = {**TCP_FLAGS, "ALL": 0x3F, "NONE": 0}
 _TUPLE = {"dst": field.DESTINATION, "dstport": field.DESTINATION_PORT, "src": field.SOURCE,

@@ -8,44 +8,16 @@ from __future__ import annotations
 import functools
 from collections.abc import Callable, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.options import Option
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.conditions import (
-    address_types,
-    in_original,
-    with_packet_type,
-    with_reverse_path,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    Ranges,
-    complement,
-    intersect,
-    only_interface,
-    single,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import (
-    Parts,
-    Split,
-    assume,
-    at_random,
-    decided,
-    in_any,
-    in_field,
-    negate,
-    never,
-    split_all,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
-    address_range,
-    network_ranges,
-    port_range,
-    protocol_number,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.ipsets import set_members
+from ...netfilter.model import IPV4
+from ...netfilter.rules.options import Option
+from ..model import packets as field
+from ..model.conditions import address_types, in_original, with_packet_type, with_reverse_path
+from ..model.host import Host
+from ..model.packets import Branch
+from ..model.ranges import Ranges, complement, intersect, only_interface, single, union
+from ..model.splits import Parts, Split, assume, at_random, decided, in_any, in_field, negate, never, split_all
+from ..model.values import address_range, network_ranges, port_range, protocol_number
+from .ipsets import set_members
 
 _PROBABILITY_ONE = 1 << 31
 _ADDRESS_RANGES = {"--src-range": field.SOURCE, "--dst-range": field.DESTINATION}

@@ -8,32 +8,12 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import Match
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.actions import (
-    ALL_BITS,
-    masquerade,
-    redirect,
-    set_zone,
-    translate_destination,
-    translate_source,
-    untrack,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
-    ACCEPT,
-    CONTINUE,
-    DROP,
-    GOTO,
-    JUMP,
-    REJECT,
-    RETURN,
-    UNKNOWN,
-    Statement,
-    Verdict,
-    ending_with,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import address_and_port, number_range
+from ...netfilter.rules.meaning import Match
+from ..model.actions import ALL_BITS, masquerade, redirect, set_zone, translate_destination, translate_source, untrack
+from ..model.host import Host
+from ..model.packets import Branch
+from ..model.rules import ACCEPT, CONTINUE, DROP, GOTO, JUMP, REJECT, RETURN, UNKNOWN, Statement, Verdict, ending_with
+from ..model.values import address_and_port, number_range
 
 #: Targets that change neither the way of a packet nor anything that conditions depend on.
 WITHOUT_EFFECT = frozenset({

@@ -12,11 +12,11 @@ from contextlib import suppress
 from functools import cache, partial
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model import packets as field
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.actions import ALL_BITS
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.conditions import (
+from ...netfilter.model import IPV4
+from ...netfilter.nftables.model import NFT_FAMILIES
+from ..model import packets as field
+from ..model.actions import ALL_BITS
+from ..model.conditions import (
     address_types,
     in_original,
     in_reply,
@@ -27,9 +27,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.conditio
     with_reverse_path,
     with_tcp_flags,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import STATES, TCP_FLAGS, Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
+from ..model.host import Host
+from ..model.packets import STATES, TCP_FLAGS, Branch
+from ..model.ranges import (
     LOOPBACK_INTERFACE,
     Ranges,
     contains,
@@ -40,23 +40,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges i
     single,
     union,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import DNAT, SNAT
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import (
-    Parts,
-    Split,
-    always,
-    assume,
-    at_random,
-    decided,
-    in_field,
-    negate,
-    never,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
-    address_range,
-    number_range,
-    protocol_number,
-)
+from ..model.rules import DNAT, SNAT
+from ..model.splits import Parts, Split, always, assume, at_random, decided, in_field, negate, never
+from ..model.values import address_range, number_range, protocol_number
 
 _ICMP_TYPES = {
     "icmp": {"echo-reply": 0, "destination-unreachable": 3, "source-quench": 4, "redirect": 5, "echo-request": 8,

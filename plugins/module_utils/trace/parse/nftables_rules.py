@@ -9,26 +9,16 @@ import re
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import (
-    element_text,
-    parse_elements,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.model import NFT_FAMILIES, NftSet
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.observers import without_observers
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.spelling import without_comment
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.actions import (
-    masquerade,
-    redirect,
-    set_zone,
-    translate_destination,
-    translate_source,
-    untrack,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import PROTOCOL, Branch
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import ANY, intersect, single
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import (
+from ...netfilter.model import IPV4
+from ...netfilter.nftables.listing import element_text, parse_elements
+from ...netfilter.nftables.model import NFT_FAMILIES, NftSet
+from ...netfilter.nftables.observers import without_observers
+from ...netfilter.nftables.spelling import without_comment
+from ..model.actions import masquerade, redirect, set_zone, translate_destination, translate_source, untrack
+from ..model.host import Host
+from ..model.packets import PROTOCOL, Branch
+from ..model.ranges import ANY, intersect, single
+from ..model.rules import (
     ACCEPT,
     CONTINUE,
     DNAT,
@@ -46,28 +36,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules im
     Verdict,
     ending_with,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import (
-    Split,
-    always,
-    assume,
-    in_field,
-    negate,
-    never,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.values import (
-    address_and_port,
-    address_range,
-    number_range,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.nftables_keys import (
-    MARK_EXPRESSION,
-    TRANSPORTS,
-    Key,
-    mark_value,
-    read_key,
-    requirements,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.nftables_sets import Lookup
+from ..model.splits import Split, always, assume, in_field, negate, never
+from ..model.values import address_and_port, address_range, number_range
+from .nftables_keys import MARK_EXPRESSION, TRANSPORTS, Key, mark_value, read_key, requirements
+from .nftables_sets import Lookup
 
 _QUOTED = r'"[^"]*"'
 _BRACES = rf'\{{(?:[^{{}}"]|{_QUOTED})*\}}'

@@ -10,24 +10,11 @@ from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, lru_cache
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.limits import check_branches
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
-    DESTINATION,
-    DESTINATION_PORT,
-    IN_INTERFACE,
-    OUT_INTERFACE,
-    SOURCE,
-    Branch,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    Ranges,
-    intersect,
-    members,
-    only,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.splits import Split, assume, split_all
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.parse.nftables_keys import Key
+from ..model.limits import check_branches
+from ..model.packets import DESTINATION, DESTINATION_PORT, IN_INTERFACE, OUT_INTERFACE, SOURCE, Branch
+from ..model.ranges import Ranges, intersect, members, only, union
+from ..model.splits import Split, assume, split_all
+from .nftables_keys import Key
 
 #: Sets with more elements are searched by one field.
 _LARGE_SET = 8

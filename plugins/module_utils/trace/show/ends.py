@@ -8,18 +8,13 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.classes import Outcome, PacketClass
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.effects import DELIVERED, result_of
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.connection import Exchange
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.path import End, as_sent
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.describe import (
-    describe_addresses,
-    describe_endpoint,
-    describe_interfaces,
-    describe_ports,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.host import Host
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import (
+from ..compare.classes import Outcome, PacketClass
+from ..compare.effects import DELIVERED, result_of
+from ..evaluate.connection import Exchange
+from ..evaluate.path import End, as_sent
+from ..model.describe import describe_addresses, describe_endpoint, describe_interfaces, describe_ports
+from ..model.host import Host
+from ..model.packets import (
     DESTINATION,
     DESTINATION_PORT,
     ICMP_TYPE,
@@ -29,14 +24,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets 
     SOURCE_PORT,
     Packets,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.ranges import (
-    Ranges,
-    contains,
-    only,
-    only_interface,
-    union,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.rules import ACCEPT, UNKNOWN
+from ..model.ranges import Ranges, contains, only, only_interface, union
+from ..model.rules import ACCEPT, UNKNOWN
 
 #: Shares are compared for at most this many kinds of packets.
 _MAX_SAMPLES = 200

@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.evaluate.rule_set import RuleSet
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.model.packets import Step
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.show.ends import Ending, distinctions, share_of
+from ...messages import printable
+from ..evaluate.rule_set import RuleSet
+from ..model.packets import Step
+from .ends import Ending, distinctions, share_of
 
 _INDENT = "  "
 #: Of more branches, for example to many endpoints, only the first ones are shown.

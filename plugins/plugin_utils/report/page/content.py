@@ -8,17 +8,13 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.finding import Finding
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict, format_summary
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Fleet, Group
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import (
-    WINDOW_NOTE,
-    first_warnings,
-    format_options,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_summary as format_plan_summary
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.matrix import Matrix, matrix_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import AUDIT, PLAN, View
+from ....module_utils.finding import Finding
+from ..audit import Audit, Verdict, format_summary
+from ..fleet import Fleet, Group
+from ..formats import WINDOW_NOTE, first_warnings, format_options
+from ..formats import format_summary as format_plan_summary
+from ..matrix import Matrix, matrix_of
+from ..traffic import AUDIT, PLAN, View
 
 
 class Page(NamedTuple):

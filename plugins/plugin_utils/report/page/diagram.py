@@ -9,18 +9,10 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.chain_names import SERVICE_PREFIXES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.services import (
-    Frontend,
-    is_failure,
-    outcome_name,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.text import (
-    format_percent,
-    shorten,
-    show_invisible,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import Outcome, View
+from ....module_utils.kube_proxy.iptables.chain_names import SERVICE_PREFIXES
+from ..traffic import Outcome, View
+from .services import Frontend, is_failure, outcome_name
+from .text import format_percent, shorten, show_invisible
 
 KEPT, ADDED, REMOVED, HARMFUL = "kept", "added", "removed", "harmful"
 FRONTEND, CHAIN, RESULT, PASSED = "frontend", "chain", "result", "passed"

@@ -11,20 +11,17 @@ from hashlib import sha256
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Group, ModuleResult
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_changes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import Page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.diagram import draw_diagram
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.rules import ChangedChain, changed_chains
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.services import (
-    is_failure,
-    outcome_name,
-    service_changes,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.text import format_percent, show_invisible
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import describe_effects
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
+
+from ..fleet import Group, ModuleResult
+from ..formats import format_changes
+from ..host_ranges import compact_hosts
+from ..traffic import describe_effects
+from .content import Page
+from .diagram import draw_diagram
+from .rules import ChangedChain, changed_chains
+from .services import is_failure, outcome_name, service_changes
+from .text import format_percent, show_invisible
 
 _FOLDER = Path(__file__).parent
 #: Maximum numbers on the page of lines with rules, of services, and of services with a diagram. They keep the page of a

@@ -9,7 +9,7 @@ import difflib
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry
+from ....module_utils.netfilter.diff_entry import DiffEntry
 
 
 class ChangedChain(NamedTuple):

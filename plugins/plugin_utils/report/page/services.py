@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import Group
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import Change, Outcome, View
+from ..fleet import Group
+from ..traffic import Change, Outcome, View
 
 
 class Frontend(NamedTuple):

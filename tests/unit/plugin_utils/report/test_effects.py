@@ -8,7 +8,7 @@ from __future__ import annotations
 from datetime import datetime, timezone
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import traffic_of
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows import traffic_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import format_audit, read_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.diff import with_explained_diff
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet

@@ -8,15 +8,9 @@ from __future__ import annotations
 import errno
 from dataclasses import dataclass, field
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_NETFILTER,
-    Netlink,
-    nft_generation,
-    table_request,
-    text_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import fields_of
+from .. import nf_tables as nf
+from ..netlink import NETLINK_NETFILTER, Netlink, nft_generation, table_request, text_of
+from ..nft_messages import fields_of
 
 #: The multicast group NFNLGRP_NFTABLES, as a mask.
 _GROUP = 1 << 6

@@ -11,13 +11,14 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Sequence
 from contextlib import suppress
-from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import nft_generation
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import ToolResult, run_tool
+from ...errors import ToolError
+from ..netlink import nft_generation
+from ..process import ToolResult, run_tool
+from .private_copy import read_copy, write_through_copy
+from .scope import CopyError, Scope
 
 #: A tool is ended when this many looks, about ten a second, have seen a change. To end a read has no consequence.
 #: To end a write means to plan again. The last attempt is for a node on which no copy can be made.
@@ -28,24 +29,8 @@ _BUSY_CHANGES, _BUSY_RATE = 5, 3.0
 _RECENT = 15.0
 
 
-class Scope(NamedTuple):
-    """The part of one table that a command works on."""
-
-    #: As nft calls it, such as ``ip6``.
-    family: str
-    table: str
-    #: The chains whose rules it needs; None for all. Names that are no chains are ignored.
-    chains: Collection[str] | None = None
-    #: The chains of which it must only know that they exist.
-    known_chains: Collection[str] = ()
-
-
 class BusyError(ToolError):
     """A tool was ended because other programs kept changing nftables. A write may or may not be in the kernel."""
-
-
-class CopyError(NetfilterError):
-    """No private copy of the tables could be made. Nothing was written."""
 
 
 class _Activity:
@@ -86,8 +71,6 @@ def read(argv: Sequence[str], text: str | None, scopes: Sequence[Scope]) -> Tool
     """Run a command that changes nothing. Raises ``ToolError``."""
     with suppress(BusyError):
         return _run_directly(argv, text, _READ_PATIENCE)
-    # Most audits do not need this. See agent/imports.py.
-    from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.private_copy import read_copy
     try:
         return read_copy(argv, text, scopes)
     except CopyError as error:
@@ -100,9 +83,6 @@ def write(argv: Sequence[str], text: str, scopes: Callable[[], Sequence[Scope]],
     After a ``BusyError``, the caller can read the rules, plan again and write once more. That write uses a copy.
     """
     if _activity.is_busy():
-        from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.private_copy import (
-            write_through_copy,
-        )
         try:
             transactions = write_through_copy(argv, text, scopes())
         except CopyError as error:

@@ -15,32 +15,17 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from typing import NamedTuple, TypeVar
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError, ToolError
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.changes import ChangeMonitor
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.contention import CopyError, Scope
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.raw_table import (
-    RawChain,
-    RawTable,
-    TableReader,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.stand_ins import StandIns
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.transaction import Transaction
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import run_in_new_network
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    NETLINK_NETFILTER,
-    Message,
-    Netlink,
-    encode_transaction,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
-    Fields,
-    expressions_of,
-    has_expression,
-    number_of,
-    verdict_in,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.process import ToolResult, run_tool
+from ...errors import NetfilterError, ToolError
+from .. import nf_tables as nf
+from ..namespaces import run_in_new_network
+from ..netlink import NETLINK_NETFILTER, Message, Netlink, encode_transaction
+from ..nft_messages import Fields, expressions_of, has_expression, number_of, verdict_in
+from ..process import ToolResult, run_tool
+from .changes import ChangeMonitor
+from .raw_table import RawChain, RawTable, TableReader
+from .scope import CopyError, Scope
+from .stand_ins import StandIns
+from .transaction import Transaction
 
 #: How often a write starts again because another program has changed its chains.
 _MAX_WRITES = 10

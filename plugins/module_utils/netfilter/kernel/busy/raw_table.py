@@ -13,23 +13,11 @@ from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.changes import ChangeMonitor, Changes
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.contention import CopyError, Scope
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    Netlink,
-    attributes,
-    name_attribute,
-    table_objects,
-    table_request,
-    text_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
-    Fields,
-    fields_of,
-    is_anonymous,
-    sets_of,
-)
+from .. import nf_tables as nf
+from ..netlink import Netlink, attributes, name_attribute, table_objects, table_request, text_of
+from ..nft_messages import Fields, fields_of, is_anonymous, sets_of
+from .changes import ChangeMonitor, Changes
+from .scope import CopyError, Scope
 
 #: How often changed parts are read again.
 _MAX_ROUNDS = 200

@@ -9,19 +9,9 @@ import socket
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    Netlink,
-    attribute,
-    name_attribute,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
-    Fields,
-    encode,
-    expressions_of,
-    fields_of,
-    number,
-)
+from .. import nf_tables as nf
+from ..netlink import Netlink, attribute, name_attribute
+from ..nft_messages import Fields, encode, expressions_of, fields_of, number
 
 # Constants of linux/netfilter/ipset/ip_set.h.
 _CREATE_SET, _DESTROY_SET, _LIST_SETS = 0x602, 0x603, 0x607

@@ -11,30 +11,12 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy.raw_table import (
-    RawChain,
-    RawSet,
-    RawTable,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.native_rules import kind_of
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
-    Message,
-    attribute,
-    table_request,
-    text_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.nft_messages import (
-    Fields,
-    encode,
-    expressions_of,
-    has_expression,
-    number,
-    number_of,
-    sets_of,
-    value_of,
-)
-from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, IPV6
+from ...model import IPV4, IPV6
+from .. import nf_tables as nf
+from ..native_rules import kind_of
+from ..netlink import Message, attribute, table_request, text_of
+from ..nft_messages import Fields, encode, expressions_of, has_expression, number, number_of, sets_of, value_of
+from .raw_table import RawChain, RawSet, RawTable
 
 _NEW = nf.CREATE | nf.EXCLUSIVE
 #: The attributes of a set that describe it. The others are computed by the kernel.
