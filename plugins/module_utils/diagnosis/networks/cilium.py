@@ -1,0 +1,21 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Cilium."""
+
+from __future__ import annotations
+
+from .cni import Cni
+from .engine import PolicyEngine
+
+
+class Cilium(Cni):
+    """Routes, filters and masquerades with eBPF programs."""
+
+    title = "Cilium"
+    links = ("cilium_host",)
+    agents = ("cilium-agent",)
+    hidden_in = "eBPF programs"
+
+
+ENGINE = PolicyEngine(Cilium.title, chains=("CILIUM",))
