@@ -40,7 +40,7 @@ from ..plugin_utils.cluster.time_limit import TimeLimit
 from ..plugin_utils.files import file_errors
 from ..plugin_utils.unknown_variables import warn_about_unknown
 from ..plugin_utils.workloads.api import read_workloads
-from ..plugin_utils.workloads.fields import BLOCKS, CALICO_RESOURCES, WORKLOAD_RESOURCES
+from ..plugin_utils.workloads.fields import CALICO_RESOURCES, ROUTING_RESOURCES, WORKLOAD_RESOURCES
 from ..plugin_utils.workloads.store import store_workloads
 
 _SOURCES = ("file", "objects", "api")
@@ -100,7 +100,8 @@ class ActionModule(ActionBase):
             display.warning(message)
         notes: list[str] = []
         if calico and self._reads_workloads(options):
-            items = [*items, *read_workloads(options["api"], {BLOCKS.kind: BLOCKS}, notes, self._limit)]
+            items = [*items, *read_workloads(options["api"], ROUTING_RESOURCES, notes, self._limit)]
+            read |= kinds_read(items)
         reduced = reduce_objects(items)
         snapshot = folder.write(compress(source, with_markers(reduced, read)))
         with file_errors("dest"):

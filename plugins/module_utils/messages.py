@@ -45,10 +45,10 @@ def one_line(text: object) -> str:
     return _shorten(printable(" ".join(str(text)[:4 * _MAX_LENGTH].split())))
 
 
-def first_names(names: Sequence[str]) -> str:
+def first_names(names: Sequence[str], count: int = _MAX_NAMES) -> str:
     """Return the first names of a list, and how many more there are."""
-    more = f" and {len(names) - _MAX_NAMES} more" if len(names) > _MAX_NAMES else ""
-    return ", ".join(map(one_line, names[:_MAX_NAMES])) + more
+    more = f" and {len(names) - count} more" if len(names) > count else ""
+    return ", ".join(map(one_line, names[:count])) + more
 
 
 def printable(text: str) -> str:

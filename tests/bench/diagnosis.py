@@ -18,6 +18,9 @@ import tempfile
 import time
 from pathlib import Path
 
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Compared
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosed import diagnose_node
+
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
@@ -86,7 +89,8 @@ def _audit(options):
         {**params, "cluster": options["cluster"]}, check_mode=True),
         json.loads(Path(options["cluster"]).read_text())["items"])
     (result, services), compared = comparison.compare(state), now()
-    assert (result.changed, result.error, comparison.diagnose(state, result, services=services)) == (False, "", [])
+    findings = diagnose_node(comparison, state, Compared(result, services))
+    assert (result.changed, result.error, findings) == (False, "", [])
     return [*(value - first for moment in (compared, now()) for value, first in zip(moment, start)),
             int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024]
 

@@ -14,7 +14,8 @@ from contextlib import ExitStack
 
 import pytest
 from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Comparison
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import Compared, Comparison
+from ansible_collections.metal.nodenet.plugins.module_utils.audit.diagnosed import diagnose_node
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_state
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import diagnosis
@@ -84,10 +85,10 @@ class Site:
         params = ArgumentSpecValidator(**ARGUMENTS["kube_nat_chains"]).validate(self.options).validated_parameters
         comparison = Comparison(KUBE_NAT_CHAINS, KUBE_NAT_CHAINS.options.from_params(
             {**params, "cluster": self.options["cluster"]}, check_mode=True), self.items)
-        found, captured = inside(self.node, lambda: (comparison.diagnose(KernelState(), RunResult(), changing),
-                                                     capture(KernelState())))
+        found, captured = inside(self.node, lambda: (
+            diagnose_node(comparison, KernelState(), Compared(RunResult()), changing), capture(KernelState())))
         state = CapturedState(json.loads(json.dumps(captured)))
-        assert comparison.diagnose(state, RunResult(), changing) == found
+        assert diagnose_node(comparison, state, Compared(RunResult()), changing) == found
         for finding in (finding for finding in found if not finding.evidence.startswith((*NOT_EXPLAINED,))):
             answers = (self.explain(state, name, *client) for name in finding.subject[:2] or [FAR]
                        for client in CLIENTS)

@@ -8,7 +8,7 @@ from __future__ import annotations
 OLD, NEW = "crd.projectcalico.org/v1", "projectcalico.org/v3"
 PLURALS = {"IPPool": "ippools", "BGPConfiguration": "bgpconfigurations", "FelixConfiguration": "felixconfigurations",
            "ClusterInformation": "clusterinformations", "GlobalNetworkPolicy": "globalnetworkpolicies",
-           "HostEndpoint": "hostendpoints", "BlockAffinity": "blockaffinities"}
+           "HostEndpoint": "hostendpoints", "BlockAffinity": "blockaffinities", "BGPPeer": "bgppeers"}
 _NETWORKS = {"first": "10.244.0.0/16", "added": "10.245.0.0/16", "last": "10.246.0.0/16"}
 
 

@@ -52,7 +52,7 @@ install_debian_packages() {
         lint) commands="git:git shellcheck:shellcheck" ;;
         test) commands="$commands $for_tests" ;;
         slow) commands="$commands $for_tests shellcheck:shellcheck podman:podman chromium:chromium
-            ssh:openssh-client sshd:openssh-server sudo:sudo" ;;
+            ssh:openssh-client sshd:openssh-server sudo:sudo wg:wireguard-tools wireguard-go:wireguard-go" ;;
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
             depmod:kmod qemu-system-x86_64:qemu-system-x86 podman:podman apparmor_parser:apparmor" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
@@ -77,21 +77,29 @@ install_debian_packages() {
 
 # The nodes of tests/lab/kubelets run these programs. They are only unpacked: an installation would start and enable
 # containerd on this machine, replace its busybox, and could change the runtime and the network plugins of podman.
+# The same is true for BIRD, which the slow tests start in their own namespaces.
 unpack_node_packages() {
-    [ "$what" = lab ] || return 0
-    packages="busybox-static containerd containernetworking-plugins runc"
-    [ "$(cat "$VENV/lab/.packages" 2>/dev/null)" != "$packages" ] || return 0
-    say "unpacking Debian packages into $VENV/lab: $packages"
-    has apt-get || die "apt-get does not exist, but the lab needs Debian's packages"
+    case $what in
+        lab) packages="busybox-static containerd containernetworking-plugins runc" ;;
+        slow) packages=bird2 ;;
+        *) return 0 ;;
+    esac
+    [ "$(cat "$VENV/$what/.packages" 2>/dev/null)" != "$packages" ] || return 0
+    say "unpacking Debian packages into $VENV/$what: $packages"
+    has apt-get || die "apt-get does not exist, but the tests need Debian's packages"
     download=$(mktemp -d)
     # apt-get downloads as this user.
     chown _apt "$download" 2>/dev/null || true
     # shellcheck disable=SC2086  # several words
     (cd "$download" && { apt-get download -q $packages || { apt-get update -q && apt-get download -q $packages; }; })
-    rm -rf "$VENV/lab"
-    for file in "$download"/*.deb; do dpkg-deb --extract "$file" "$VENV/lab"; done
+    rm -rf "$VENV/$what"
+    for file in "$download"/*.deb; do dpkg-deb --extract "$file" "$VENV/$what"; done
+    if [ "$what" = slow ]; then
+        # its libraries
+        DEBIAN_FRONTEND=noninteractive apt-get satisfy -q -y --no-install-recommends "$(dpkg-deb -f "$file" Depends)"
+    fi
     rm -rf "$download"
-    echo "$packages" >"$VENV/lab/.packages"
+    echo "$packages" >"$VENV/$what/.packages"
 }
 
 install_python_packages() {

@@ -20,6 +20,7 @@ from ..reconcile.differences import Differences
 from ..reconcile.result import RunResult
 from .changes import Changes, services_in
 from .comparison import Compared, Comparison
+from .diagnosed import diagnose_node
 from .drift import findings_of
 from .incomplete import audit_incomplete
 from .unmatched import Unmatched, find_unmatched
@@ -86,8 +87,10 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
     of further changes, and needs :attr:`ModuleAudit.unmatched`. If the cluster has already changed, differences are
     preliminary then, and their effects on traffic are left out. An error is a result, too.
     """
+    diagnosed = max(comparisons, key=lambda comparison: (comparison.compares_services, bool(comparison.objects)),
+                    default=None)
     audits = [_audit_module(comparison, reads, changes if comparison.params.cluster_sha256 == changes.sha256 else None,
-                            expects_changes) for comparison in comparisons]
+                            expects_changes, comparison is diagnosed) for comparison in comparisons]
     if not changes.problem or not any(audited.result.changed or audited.result.error or audited.alarms
                                       for audited in audits):
         return audits
@@ -110,23 +113,28 @@ def _without_blame(result: RunResult) -> RunResult:
 
 
 def _audit_module(comparison: Comparison, reads: Sequence[Read], changes: Changes | None,
-                  expects_changes: bool) -> ModuleAudit:
+                  expects_changes: bool, with_diagnosis: bool) -> ModuleAudit:
     name, snapshot, (node, start) = comparison.module.name, comparison.objects or (), reads[-1]
-    if comparison.params.saves and (incomplete := audit_incomplete(comparison, node)):
-        return ModuleAudit(name, *incomplete)
-    window = None
     summary: Summary = {}
+    if comparison.params.saves and (incomplete := audit_incomplete(comparison, node, summary)):
+        result, diagnosis = incomplete
+        if with_diagnosis and not summary:
+            diagnosis += diagnose_node(comparison, node, Compared(result), summary=summary)
+        return ModuleAudit(name, result, diagnosis, summary=summary)
+    window, diagnosis = None, []
     if changes and changes.entries:
         window = Window(snapshot, changes.entries, start)
         comparison = comparison._replace(with_traffic=not expects_changes)
         result, services = _compare(comparison, node, window)
         if len(reads) > 1 and not changes.problem:
             result = _without_unknown(comparison, result, reads, changes, window.incomplete)
-        diagnosis = comparison._replace(objects=window.with_lasting_endpoints()).diagnose(
-            node, result, window.changing, summary=summary)
+        if with_diagnosis:
+            diagnosis = diagnose_node(comparison._replace(objects=window.with_lasting_endpoints()), node,
+                                      Compared(result), window.changing, summary)
     else:
         result, services = comparison.compare(node)
-        diagnosis = comparison.diagnose(node, result, services=services, summary=summary)
+        if with_diagnosis:
+            diagnosis = diagnose_node(comparison, node, Compared(result, services), summary=summary)
     if changes and changes.problem and result.changed:
         return ModuleAudit(name, _without_blame(result), diagnosis, summary=summary)
     if not (changes and expects_changes and services and result.changed):

@@ -5,27 +5,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Any, NamedTuple
 
 from ..cluster.kinds import MissingKindError
-from ..diagnosis.cause import NOT_DIAGNOSED
-from ..diagnosis.diagnosis import diagnose
 from ..diagnosis.proxy_rules import OTHER_PROXY
-from ..diagnosis.summary import Summary
 from ..felix.options import CalicoOptions
-from ..finding import INFO, WARNING, Code, Finding, Message
+from ..finding import INFO, WARNING, Code, Message
 from ..kube_proxy.arguments import ProxyParams
 from ..kube_proxy.detect.ipvs import detect_ipvs
 from ..kube_proxy.ipvs.names import IPVS_SIGN
-from ..kube_proxy.module import KUBE_NAT_CHAINS, cluster_for
+from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..kube_proxy.nftables.names import TABLE
 from ..kube_proxy.other_proxies import other_proxies
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import PROXY_PROGRAMS, describe
-from ..netfilter.model import IPV4
+from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
@@ -84,24 +81,9 @@ class Comparison(NamedTuple):
         return Compared(result._replace(warnings=context.warnings if context else (), plans=()), services)
 
     @property
-    def _has_services(self) -> bool:
+    def compares_services(self) -> bool:
+        """Whether the node should have kube-proxy's rules."""
         return self.module.has_services and self.params.state == "present"
-
-    def diagnose(self, node: NodeState, result: RunResult, changing: Collection[str] = (),
-                 services: ServiceComparison | None = None, summary: Summary | None = None) -> list[Finding]:
-        """Return whether services work on the node, if ``result`` is one of a comparison with kube-proxy's rules.
-
-        ``services``: that comparison, if it has already read the same objects. ``summary`` receives the node's facts.
-        """
-        if not self._has_services or result.error or result.not_compared:
-            return []
-        context = self._context(node)
-        try:
-            detection = services.detection if services else self.detect(context)
-            cluster = services.clusters[IPV4] if services else cluster_for(detection.params, detection.objects, [])
-            return diagnose(detection, cluster, context, changing, summary)
-        except (NetfilterError, ValueError) as error:
-            return [NOT_DIAGNOSED.finding(str(error))]
 
     def _context(self, node: NodeState) -> RunContext:
         if self.module is KUBE_NAT_CHAINS:
@@ -137,18 +119,13 @@ class Comparison(NamedTuple):
             warnings += old_chains(self.params, node, self.objects or ())
         if not is_managed:
             detection = without_unused_ipv6(detection, node)
-        services = ServiceComparison(detection, changing, context) if self._has_services else None
+        services = ServiceComparison(detection, changing, context) if self.compares_services else None
         build = partial(self.module.build, detection.params, detection.objects, context)
         result = result_of_run(detection, context, services.compare if services else partial(run, context, build))
         if self.by_default and result.changed:
             warnings.append(CALICO_NOT_PLANNED.message(
                 "plan and apply leave Calico's rules out unless you set node_calico_nat: true"))
         return Compared(result, services)
-
-
-def earlier_runs_fact(module: str) -> str:
-    """Return the name of the fact of a node state that has the ``EarlierRuns`` of a module."""
-    return f"earlier runs of {module}"
 
 
 def _replaced_proxy(context: RunContext) -> Message:

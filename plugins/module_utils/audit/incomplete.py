@@ -17,6 +17,7 @@ from ..cluster.kinds import describe_missing, missing_kinds
 from ..cluster.own_node import own_node_name
 from ..diagnosis.cause import NOT_DIAGNOSED
 from ..diagnosis.diagnosis import diagnose, node_findings
+from ..diagnosis.summary import Summary
 from ..felix.detect.nftables_mode import configured_mode
 from ..felix.detect.sources import configuration_of
 from ..felix.names import TABLE
@@ -42,21 +43,26 @@ from ..reconcile.result import RunResult
 from .backends import PROXY_CHAINS, audit_context
 from .calico import has_chains
 from .comparison import Comparison
+from .diagnosed import diagnose_node
 from .drift import RULES_MISSING
 
 _NOT_SHOWN = ("iptables-save cannot show {} because of native rules, and nft does not list all details. "
               "metal.nodenet.collect saves all that an audit needs")
 
 
-def audit_incomplete(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Finding]] | None:
-    """Return a result and further findings; None if nothing is missing. An error is a result, too."""
+def audit_incomplete(comparison: Comparison, node: NodeState,
+                     summary: Summary) -> tuple[RunResult, list[Finding]] | None:
+    """Return a result and further findings; None if nothing is missing. An error is a result, too.
+
+    ``summary`` receives the node's facts if the findings include a diagnosis.
+    """
     try:
-        return _audit(comparison, node)
+        return _audit(comparison, node, summary)
     except (NetfilterError, ValueError) as error:
         return RunResult(error=str(error)), []
 
 
-def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Finding]] | None:
+def _audit(comparison: Comparison, node: NodeState, summary: Summary) -> tuple[RunResult, list[Finding]] | None:
     if not isinstance(comparison.params, ProxyParams):
         reason = _lacking_calico_rules(comparison, node) or _converted_calico_rules(comparison, node)
         return (RunResult(not_compared=reason), []) if reason else None
@@ -73,15 +79,15 @@ def _audit(comparison: Comparison, node: NodeState) -> tuple[RunResult, list[Fin
             one.endpoints for found in ports.values() for one in found):
         # The node agrees that there are no endpoints.
         comparison = comparison._replace(params=replace(params, allow_empty=True))
-        result, services = comparison.compare(node)
-        return result, comparison.diagnose(node, result, services=services)
+        compared = comparison.compare(node)
+        return compared.result, diagnose_node(comparison, node, compared, summary=summary)
     findings = node_findings(audit_context(params, (), node, PROXY_CHAINS))
     if ports:
         cluster = read_cluster(objects or (), list(PROXY_VERSIONS.values())[-1])
         findings += _missing_services(cluster, ports)
         # Virtual servers have no names.
         if all(found[0].name for found in ports.values()):
-            findings += _diagnose(params, objects or (), node, ports, cluster)
+            findings += _diagnose(params, objects or (), node, ports, cluster, summary)
             reasons.append(f"Only the {sum(map(len, ports.values()))} service ports in the node's rules were checked")
     return RunResult(not_compared=". ".join(reasons), warnings=list(node.warnings)), findings
 
@@ -145,7 +151,7 @@ def _missing_services(cluster: Cluster, ports: Mapping[str, Sequence[ProgrammedP
 
 
 def _diagnose(given: ProxyParams, items: Sequence[Any], node: NodeState,
-              ports: Mapping[str, Sequence[ProgrammedPort]], cluster: Cluster) -> Iterator[Finding]:
+              ports: Mapping[str, Sequence[ProgrammedPort]], cluster: Cluster, summary: Summary) -> Iterator[Finding]:
     name = own_node_name(given.node_name or node.hostname(), given, items)
     if name not in cluster.nodes:
         yield NOT_DIAGNOSED.finding("delivery is not checked, because the addresses of the node and of its pods "
@@ -157,7 +163,7 @@ def _diagnose(given: ProxyParams, items: Sequence[Any], node: NodeState,
         context = audit_context(params, (), node, PROXY_CHAINS)
         objects = [*others, *_as_objects(found, family)]
         detected = KUBE_NAT_CHAINS.detect(params, context, EarlierRuns({}, frozenset()), objects)
-        yield from diagnose(detected, cluster_for(detected.params, objects, []), context, ())
+        yield from diagnose(detected, cluster_for(detected.params, objects, []), context, (), summary)
 
 
 def _as_objects(ports: Sequence[ProgrammedPort], family: str) -> Iterator[dict[str, Any]]:

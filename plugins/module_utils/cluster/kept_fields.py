@@ -76,8 +76,11 @@ KEPT_FIELDS: dict[str, Mapping[str, Any]] = {
     },
     "BGPConfiguration": {
         **_TYPE, "metadata": {"name": True},
-        "spec": {"serviceClusterIPs": True, "serviceExternalIPs": True, "serviceLoadBalancerIPs": True},
+        "spec": {"serviceClusterIPs": True, "serviceExternalIPs": True, "serviceLoadBalancerIPs": True,
+                 "nodeToNodeMeshEnabled": True, "listenPort": True},
     },
+    "BGPPeer": {**_TYPE, "metadata": {"name": True},
+                "spec": dict.fromkeys(("node", "nodeSelector", "peerIP", "peerSelector"), True)},
     "WorkloadEndpoint": {
         **_TYPE, "metadata": {"name": True, "namespace": True},
         "spec": {"node": True, "orchestrator": True, "ipNetworks": True, "ipNATs": True},

@@ -22,7 +22,7 @@ PROXY_KINDS = ("Node", "Service", "EndpointSlice")
 CALICO_KINDS = ("IPPool", "BGPConfiguration", "FelixConfiguration", "ClusterInformation")
 #: Each of these kinds is enough to tell the floating IPs.
 WORKLOAD_KINDS = ("Pod", "WorkloadEndpoint")
-_MARKED_KINDS = (*PROXY_KINDS, *CALICO_KINDS, *WORKLOAD_KINDS)
+_MARKED_KINDS = (*PROXY_KINDS, *CALICO_KINDS, *WORKLOAD_KINDS, "BGPPeer")
 
 
 class MissingKindError(NetfilterError, ValueError):
@@ -54,7 +54,7 @@ def kinds_read(items: Iterable[Any]) -> set[str]:
 
 
 def markers(kinds: Iterable[str]) -> list[dict[str, Any]]:
-    """Return the markers for those of the kinds whose absence can stop a module."""
+    """Return the markers for those of the kinds whose absence can stop a module or a check."""
     return [{"kind": MARKER_KIND, "metadata": {"name": kind}} for kind in sorted(kinds) if kind in _MARKED_KINDS]
 
 

@@ -15,9 +15,10 @@ from ..agent.earlier_runs import read_earlier_runs
 from ..agent.modules import MODULES
 from ..audit.audit import ModuleAudit, Read, audit
 from ..audit.changes import Changes, LogEntry, entries_from_json
-from ..audit.comparison import Comparison, earlier_runs_fact
+from ..audit.comparison import Comparison
 from ..cluster.file import parse_items
 from ..cluster.workloads import WORKLOADS
+from ..diagnosis.pod_network.agents import AGENTS, DAEMON_CONNECTIONS
 from ..felix.detect.health import FELIX_HEALTH
 from ..felix.detect.sources import LOCAL_SOURCES
 from ..kube_proxy.detect.running import PROXY_ANSWERS
@@ -27,10 +28,12 @@ from ..node_state.from_capture import CapturedState, capture
 from ..node_state.from_files import SavedState
 from ..node_state.from_kernel import KernelState
 from ..node_state.parts.health_checks import ask_health_checks
+from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
 from ..state_dir import StateDir
 from .privileges import lacks_net_admin
 
+_MORE_PARTS = (PROXY_ANSWERS, LOCAL_SOURCES, FELIX_HEALTH, AGENTS, DAEMON_CONNECTIONS)
 _MAX_BYTES = 1 << 30
 #: In packed JSON, an object with only this key stands for the bytes with that number.
 _ATTACHMENT = "nodenet attachment"
@@ -120,7 +123,7 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         modules={audited.module: audited.to_json() for audited in audits}, differs=bool(differing),
         alarms=sorted(name for audited in audits for name in audited.alarms), unmatched=unmatched,
         if_matched={audited.module: audited.without_differences().to_json() for audited in differing if unmatched},
-        state=compress(capture(kernel, (PROXY_ANSWERS, LOCAL_SOURCES, FELIX_HEALTH))) if request.keep_state else b"")
+        state=compress(capture(kernel, _MORE_PARTS)) if request.keep_state else b"")
 
 
 def respond(request: str) -> str:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from .checks import (
     address_conflicts,
+    bgp_sessions,
     bound_addresses,
     cluster_dns,
     conntrack_table,
@@ -21,11 +22,13 @@ from .checks import (
     health_checks,
     host_ports,
     listeners,
+    node_agents,
     old_ipvs,
     old_tables,
     peers,
     pod_links,
     pod_routes,
+    pod_traffic,
     policy_sets,
     proxy_options,
     reply_paths,
@@ -53,6 +56,9 @@ CHECKS = (
     # That a pod is in no pool says more than that there is no route to it.
     egress.CHECK,
     peers.CHECK,
+    bgp_sessions.CHECK,
+    node_agents.CHECK,
+    pod_traffic.CHECK,
     delivery.CHECK,
     pod_routes.CHECK,
     address_conflicts.CHECK,

@@ -5,22 +5,26 @@
 
 from __future__ import annotations
 
+import traceback
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, Union
 
 from ..cluster.workloads import Pod
-from ..finding import Code, Finding
+from ..finding import ERROR, Code, Finding
+from ..netfilter.errors import NetfilterError, reason_of
 from ..netfilter.kernel.routes import Link
 from ..node_state.part import Part
 from ..reconcile.context import RunContext
 from ..trace.evaluate.connection import Exchange
 from ..trace.model.packets import Packets
 from ..trace.model.ranges import only_interface
-from .cause import Cause
+from .cause import NOT_DIAGNOSED, UNKNOWN, Cause
 from .intent import Intent
 from .summary import Fact
 from .view import NodeView
 
+CHECK_FAILED = Code("check-failed", ERROR, "a check has crashed, so it may have missed an outage",
+                    "Report this defect of the collection, with the archive of metal.nodenet.collect")
 #: A part of the node state, or one for each address family.
 Need = Union[Part[Any], Mapping[str, Part[Any]]]
 
@@ -89,3 +93,12 @@ class Check(NamedTuple):
     needs_services: bool = True
     #: A finding with one of these codes says more, so it replaces the findings of this check.
     replaced_by: Sequence[Code] = ()
+
+
+def failure_of(text: str, error: Exception) -> Cause:
+    """Return the cause for an exception of a check. Only ``NetfilterError`` is expected: a part cannot be read."""
+    if isinstance(error, NetfilterError):
+        return Cause(NOT_DIAGNOSED, f"{text}: {reason_of(error)}", outcome=UNKNOWN)
+    frame = traceback.extract_tb(error.__traceback__)[-1]
+    place = f"{frame.filename.rpartition('/')[2]}, line {frame.lineno}"
+    return Cause(CHECK_FAILED, f"{text}: {reason_of(error)} ({place})", outcome=UNKNOWN)

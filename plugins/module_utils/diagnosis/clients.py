@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from itertools import islice
 from typing import NamedTuple
 
+from ..netfilter.kernel.routes import PAIRS
 from ..netfilter.model import IPV4, IPV6
 from ..trace.evaluate.connection import arrival_interface
 from ..trace.model.packets import NEW, Packets
@@ -18,14 +19,11 @@ from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, p
 from .view import REMOTE_POD, NodeView
 
 PODS, NODE_ITSELF, OUTSIDE, OTHER_NODES = "local pods", "the node", "outside", "other nodes"
-_POD_LINKS = ("veth", "bridge", "netkit")
+_POD_LINKS = ("bridge", *PAIRS)
 _LINK_LOCAL = ("169.254.0.0/16", "fe80::/10")
 _FAR_AWAY = {IPV4: "198.51.100.199", IPV6: "2001:db8:ffff::199"}
 #: Nothing is sent there. Rules treat the networks for documentation as private, so these are addresses of the internet.
 INTERNET = {IPV4: "11.22.33.44", IPV6: "2a00:11:22::44"}
-#: Networks whose hosts are not reached from the internet.
-PRIVATE = {IPV4: ("10.0.0.0/8", "100.64.0.0/10", "169.254.0.0/16", "172.16.0.0/12", "192.168.0.0/16"),
-           IPV6: ("fc00::/7", "fe80::/10")}
 #: A failure counts if it concerns all of so many pods. A rule about a single pod is probably intended.
 _SAMPLE = 3
 
@@ -57,7 +55,7 @@ def peer_nodes(view: NodeView) -> list[Client]:
     """Return some other nodes as clients."""
     addresses = (network_ranges(node.node_ips[view.family]) for node in view.cluster.nodes.values()
                  if node.name != view.node_name and view.family in node.node_ips)
-    return [Client(address, arrival_interface(view.rules, address)) for address in islice(addresses, _SAMPLE)
+    return [Client(address, view.network.link_from_node(address)) for address in islice(addresses, _SAMPLE)
             if not intersect(address, view.rules.local)]
 
 

@@ -13,7 +13,7 @@ from ..kube_proxy.arguments import ProxyParams
 from ..kube_proxy.module import options_for
 from ..kube_proxy.objects.cluster import Cluster
 from ..kube_proxy.options import ProxyOptions
-from ..netfilter.errors import NetfilterError, reason_of
+from ..netfilter.errors import NetfilterError
 from ..netfilter.model import IPV6
 from ..node_state.state import NodeState
 from ..reconcile.context import RunContext
@@ -21,15 +21,17 @@ from ..reconcile.definition import Detection
 from ..trace.evaluate.rule_set import RuleSet
 from .all_checks import CHECKS
 from .all_rules import read_all_rules
-from .cause import NOT_DIAGNOSED, UNKNOWN, WORKS, Cause
-from .check import Check, Hop
+from .cause import NOT_DIAGNOSED, WORKS, Cause
+from .check import Check, Hop, failure_of
 from .clients import local_pods
 from .drops import BLOCKED
 from .iptables_view import IptablesView
 from .ipvs_view import IpvsView
+from .networks.all_cnis import pool_networks
 from .nftables_view import NftablesView
+from .pods_only_view import PodsOnlyView
 from .summary import NODE, Fact, Summary
-from .view import NodeView, pool_networks
+from .view import NodeView
 
 _VIEWS: dict[str, type[NodeView]] = {view.mode.name: view for view in (IptablesView, NftablesView, IpvsView)}
 _Result = TypeVar("_Result")
@@ -40,10 +42,10 @@ def diagnose(found: Detection[ProxyParams], cluster: Cluster, context: RunContex
     """Return the findings. Raises ``NetfilterError`` and ``ValueError`` for invalid input.
 
     ``found``: the options of ``kube_nat_chains``. ``changing``: the services that have changed during the audit.
-    ``summary`` receives the facts for the checks across nodes.
+    ``summary`` receives the facts for the checks across nodes. With ``found.not_compared``, services are left out.
     """
     options = options_for(found.params, cluster, context)
-    pools, mode = pool_networks(found.objects or ()), found.params.mode
+    pools, mode = pool_networks(found.objects or ()), "" if found.not_compared else found.params.mode
     findings = node_findings(context, mode)
     summary = {} if summary is None else summary
     summary[NODE] = options.node_name
@@ -65,7 +67,7 @@ def read_view(context: RunContext, mode: str, family: str, cluster: Cluster, opt
               objects: Sequence[Any] = ()) -> tuple[NodeView, list[str]]:
     """Return a node in one address family, and a note for each table that cannot be read. Raises ``NetfilterError``."""
     rules, notes = read_all_rules(context.node, family, [*options.local_addresses, *options.node_ips.values()])
-    view = _VIEWS[mode]
+    view = _VIEWS[mode] if mode else PodsOnlyView
     other_backend = () if view.mode.table else _other_backend(context, rules)
     node_view = view(context.node, rules, cluster, options, pools, other_backend, changing, objects)
     if not rules.routing and context.node.link_addresses():
@@ -81,7 +83,7 @@ def node_findings(context: RunContext, mode: str = "") -> list[Finding]:
 
 
 def _family_findings(view: NodeView, summary: Summary) -> list[Finding]:
-    has_services, findings = bool(view.cluster.ports[view.family]) and view.has_own_rules, []
+    has_services, findings = view.has_services, []
     checks = [check for check in CHECKS
               if check.of_family and (has_services or not check.needs_services) and check.applies(view)]
     if view.rules.routing and not view.pod_routes:
@@ -131,8 +133,8 @@ def _run(checks: Sequence[Check], node: NodeState, family: str, call: Callable[[
                 yield from ((check, result) for result in call(check))
         except Exception as error:
             # A defect of one check must not hide the outage that another one finds.
-            yield None, convert(Cause(NOT_DIAGNOSED, f"{f'{family}: ' if family else ''}{check.subject} could not be "
-                                      f"checked: {reason_of(error)}", outcome=UNKNOWN))
+            subject = f"{family}: {check.subject}" if family else check.subject
+            yield None, convert(failure_of(f"{subject} could not be checked", error))
     if skipped:
         yield None, convert(Cause(NOT_DIAGNOSED, f"not checked without the node's {' and '.join(missing)}: "
                                   f"{', '.join(skipped)}", outcome=WORKS))

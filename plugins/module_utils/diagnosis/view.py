@@ -29,7 +29,7 @@ from ..trace.model.ranges import Ranges, contains, intersect, single, subtract, 
 from ..trace.model.routing import RECEIVED, UNICAST
 from ..trace.model.values import LOOPBACK, address_number, network_ranges
 from .frontends import CLUSTER_IP, frontends_of
-from .pod_network.objects import CniObjects, read_cni_objects
+from .pod_network.network import PodNetwork
 
 #: Kinds of endpoints. ``OTHER_HOST``: a node's own address, or one outside of the cluster.
 LOCAL_POD, REMOTE_POD, OTHER_HOST = "local pod", "remote pod", "other host"
@@ -58,13 +58,6 @@ def plain_port(port: ServicePort) -> ServicePort:
     return port._replace(sticky_max_age_seconds=0, load_balancer_source_ranges=(), hints_enabled=False)
 
 
-def pool_networks(objects: Iterable[Any]) -> list[str]:
-    """Return the networks of Calico's pools for pods."""
-    return [str(one["spec"].get("cidr")) for one in objects
-            if one.get("kind") == "IPPool" and isinstance(one.get("spec"), dict)
-            and "Workload" in (one["spec"].get("allowedUses") or ["Workload"])]
-
-
 class NodeView(ABC):
     """A node and its cluster in one address family. Each mode of kube-proxy has a subclass."""
 
@@ -76,7 +69,7 @@ class NodeView(ABC):
         """``pools``: networks of pods besides those in the Nodes. ``other_backend``: tables that are not compared.
 
         ``changing``: the services that have changed while the node was read, as ``namespace/name``.
-        ``objects``: those of the cluster, with at least the Nodes and Calico's pools and blocks that were read.
+        ``objects``: those of the cluster, with at least the Nodes and the CNI's pools and blocks that were read.
         """
         self.objects = objects
         self.state, self.rules, self.cluster, self.options = state, rules, cluster, options
@@ -105,14 +98,19 @@ class NodeView(ABC):
     def has_own_rules(self) -> bool:
         """Whether the node has service rules in the mode that is audited."""
 
+    @property
+    def has_services(self) -> bool:
+        """Whether the cluster has services in this family, and the node has rules for them."""
+        return bool(self.cluster.ports[self.family]) and self.has_own_rules
+
     @abstractmethod
     def is_own(self, table: str, chain: str) -> bool:
         """Return whether the audit compares a chain with kube-proxy's desired state."""
 
     @cached_property
-    def cni(self) -> CniObjects:
-        """What the objects of the cluster say about the pod network."""
-        return read_cni_objects(self.objects, self.family)
+    def network(self) -> PodNetwork:
+        """The node's part of the pod network."""
+        return PodNetwork(self)
 
     @cached_property
     def workloads(self) -> Workloads:

@@ -8,7 +8,19 @@ from __future__ import annotations
 from typing import Any
 
 from .part import Part
-from .parts import addresses, flows, health_checks, host, ipvs, listeners, neighbours, network, nft_tables, sysctls
+from .parts import (
+    addresses,
+    flows,
+    health_checks,
+    host,
+    ipvs,
+    listeners,
+    neighbours,
+    network,
+    nft_tables,
+    sysctls,
+    wireguard,
+)
 
 PARTS: tuple[Part[Any], ...] = (
     host.HOSTNAME,
@@ -26,6 +38,8 @@ PARTS: tuple[Part[Any], ...] = (
     network.NETWORK,
     neighbours.NEIGHBOURS,
     neighbours.FDB,
+    wireguard.WIREGUARD_DEVICES,
+    host.LEGACY_TABLES,
     *flows.UDP_FLOWS.values(),
     listeners.NODE_LISTENERS,
     listeners.POD_SOCKETS,

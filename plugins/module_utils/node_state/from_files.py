@@ -28,7 +28,7 @@ from .all_parts import PARTS
 from .part import Part, SavedFile
 from .parts.host import HOSTNAME
 from .parts.nft_tables import RULESET_FILE
-from .saved_network import NETWORK_FILES, NETWORK_PARTS, network_facts
+from .saved_network import NETWORK_FILES, NETWORK_PARTS, lacking_files, network_facts
 from .state import NodeState
 
 _IPSETS = SavedFile("ipset-save", "ipset save", read_ipsets)
@@ -66,6 +66,14 @@ class SavedState(NodeState):
         for suffix, (first, *others) in self._files.items() if not bundle else ():
             self._files[suffix] = [first]
             self.warnings += [f"{one.title} is skipped, because {first.title} exists" for one in others]
+
+    def has_file(self, suffix: str) -> bool:
+        """Return whether a file was saved, even an empty one."""
+        return suffix in self._files
+
+    def lacking_network_commands(self) -> list[str]:
+        """Return the commands without whose output the node's routes are not evaluated."""
+        return [file.command for file in lacking_files(self._content)]
 
     def _load(self, part: Part[Any]) -> None:
         if part in NETWORK_PARTS:

@@ -20,7 +20,7 @@ from ..netfilter.saved.routes import resolved, saved_hop_object, saved_route, sa
 from .part import SavedFile
 from .parts.addresses import ADDRESSES, BROADCAST_ROUTES, INTERFACES, LOCAL_ROUTES
 from .parts.neighbours import FDB, NEIGHBOURS, bounded
-from .parts.network import NETWORK, SYSCTLS
+from .parts.network import NETWORK, SYSCTLS, Network
 from .parts.sysctls import SYSCTL_FILE
 
 
@@ -43,44 +43,59 @@ NETWORK_PARTS = (NETWORK, NEIGHBOURS, FDB, INTERFACES, ADDRESSES, LOCAL_ROUTES, 
 
 def network_facts(content: Callable[[SavedFile], Any], warnings: list[str]) -> dict[str, Any]:
     """Return the parts that the files have, by key. ``content`` parses a file, or raises ``BackendError``."""
-    def optional(file: SavedFile) -> Any:
-        try:
-            return content(file)
-        except BackendError:
-            return None
-
-    saved = {file: optional(file) for file in NETWORK_FILES}
+    saved = _saved(content)
     facts: dict[str, Any] = {key: entries for key, file in _ENTRIES.items()
                              if saved[file] is not None and (entries := bounded(saved[file])) is not None}
     if all(entries is None for entries in saved.values()):
         return facts
-    sysctls = optional(SYSCTL_FILE) or {}
-    if lacking := _lacking(saved, sysctls):
+    if lacking := lacking_files(content):
         warnings.append("Routes and links are not checked, because the saved files lack the complete output of: "
                         + "; ".join(f"{file.command} (NODE.{file.suffix})" for file in lacking))
         return facts
-    links = _links(saved[_LINKS] or (), saved[_ADDRESSES], saved[_PORTS] or ())
     objects = {hop.number: hop for hop in saved[_HOPS] or ()}
     routes = {family: [resolved(route, objects) for route in saved[_ROUTES] if route.family == family]
               for family in FAMILIES}
+    network = _network(saved, routes, content(SYSCTL_FILE))
+    return {**facts, NETWORK.key: network._asdict(), **_address_facts(network, routes)}
+
+
+def _optional(content: Callable[[SavedFile], Any], file: SavedFile) -> Any:
+    try:
+        return content(file)
+    except BackendError:
+        return None
+
+
+def _saved(content: Callable[[SavedFile], Any]) -> dict[SavedFile, Any]:
+    return {file: _optional(content, file) for file in NETWORK_FILES}
+
+
+def _network(saved: Mapping[SavedFile, Any], routes: Mapping[str, Sequence[Route]],
+             sysctls: Mapping[str, str]) -> Network:
+    links = _links(saved[_LINKS] or (), saved[_ADDRESSES], saved[_PORTS] or ())
     # The files are not saved at the same instant, and pods come and go.
-    for name in {name for of_family in routes.values() for route in of_family for name in route.interfaces} - {*links}:
-        links[name] = Link("", [], {}, others=("the unsaved state",))
+    for route in (*routes[IPV4], *routes[IPV6]):
+        for name in route.interfaces:
+            links.setdefault(name, Link("", [], {}, others=("the unsaved state",)))
     for name, link in links.items():
-        link.sysctls.update(_link_sysctls(name, sysctls))
+        links[name] = link._replace(sysctls=_link_sysctls(name, sysctls), proxy_arp=_proxy_arp(name, sysctls))
     rules = {family: saved[file] or [] for family, file in _RULES.items()}
-    notes = {family: note for family in FAMILIES
-             if (note := _missing_of_family(family, routes[family], rules[family], links, sysctls))}
-    known = {family: routes[family] for family in FAMILIES
-             if family not in notes and len(routes[family]) <= MOST_ROUTES}
+    notes, known = {}, {}
+    for family in FAMILIES:
+        if note := _missing_of_family(family, routes[family], rules[family], links, sysctls):
+            notes[family] = note
+        elif len(routes[family]) <= MOST_ROUTES:
+            known[family] = routes[family]
     if known.get(IPV6) and not rules[IPV6]:
         notes[IPV6] = f"IPv6 routing rules are not checked without the output of {_RULES[IPV6].command}"
-    facts[NETWORK.key] = {"links": links, "routes": known, "rules": rules, "notes": notes,
-                          "sysctls": {name: sysctls.get(name, "") for name in SYSCTLS}}
-    facts[INTERFACES.key] = sorted(links)
-    if len(known) == len(FAMILIES):
+    return Network(links, known, rules, {name: sysctls.get(name, "") for name in SYSCTLS}, notes)
+
+
+def _address_facts(network: Network, routes: Mapping[str, Sequence[Route]]) -> dict[str, Any]:
+    facts: dict[str, Any] = {INTERFACES.key: sorted(network.links)}
+    if len(network.routes) == len(FAMILIES):
         facts[ADDRESSES.key] = sorted({parse_address(text.partition("/")[0]).text
-                                       for link in links.values() for text in link.addresses})
+                                       for link in network.links.values() for text in link.addresses})
     for part, kind in ((LOCAL_ROUTES, "local"), (BROADCAST_ROUTES, "broadcast")):
         facts[part.key] = sorted({
             LocalRoute(family, route.network.partition("/")[0], name) for family in FAMILIES for route in routes[family]
@@ -89,8 +104,9 @@ def network_facts(content: Callable[[SavedFile], Any], warnings: list[str]) -> d
     return facts
 
 
-def _lacking(saved: Mapping[SavedFile, Any], sysctls: Mapping[str, str]) -> list[SavedFile]:
+def lacking_files(content: Callable[[SavedFile], Any]) -> list[SavedFile]:
     """Return the files without which a trace could be wrong."""
+    saved, sysctls = _saved(content), _optional(content, SYSCTL_FILE) or {}
     detailed = {entry.name for file in (_LINKS, _ADDRESSES) for entry in saved[file] or () if entry.has_details}
     addresses = [entry for entry in saved[_ADDRESSES] or () if entry.has_addresses]
     is_complete = {
@@ -125,6 +141,11 @@ def _link_sysctls(name: str, sysctls: Mapping[str, str]) -> dict[str, int]:
     scopes = (name.replace(".", "/"), "default", "all")
     return {key: int(next(filter(None, (sysctls.get(f"net.ipv4.conf.{scope}.{key}") for scope in scopes))))
             for key in LINK_SYSCTLS}
+
+
+def _proxy_arp(name: str, sysctls: Mapping[str, str]) -> bool | None:
+    value = sysctls.get(f"net.ipv4.conf.{name.replace('.', '/')}.proxy_arp")
+    return None if value is None else value != "0"
 
 
 def _missing_of_family(family: str, routes: Sequence[Route], rules: Sequence[object], links: Mapping[str, Link],

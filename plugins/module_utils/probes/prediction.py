@@ -11,6 +11,7 @@ from threading import Lock
 from ..diagnosis.all_rules import read_all_rules
 from ..diagnosis.cause import FAILS
 from ..diagnosis.judge import judge
+from ..diagnosis.networks.all_cnis import hidden_policies
 from ..diagnosis.policies.denial import NETWORK_POLICY
 from ..netfilter.errors import NetfilterError
 from ..node_state.state import NodeState
@@ -20,12 +21,6 @@ from ..trace.model.packets import NEW, Branch, Packets
 from ..trace.model.ranges import only, single
 from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
 from .model import DENIED, DIVERTED, ECHO, OPEN, PASSES, STOPPED, TCP, UDP, Connection, Prediction, family_in
-
-#: Interfaces of programs that enforce network policies where no trace sees them.
-_HIDDEN_POLICIES = {"cilium_host": "Cilium", "bpfin.cali": "Calico's eBPF dataplane", "ovs-system": "Open vSwitch",
-                    "antrea-gw0": "Antrea", "ovn-k8s-mp0": "OVN-Kubernetes", "ovn0": "Kube-OVN"}
-#: The beginning of the interfaces of pods of Amazon's CNI, whose policies are eBPF programs.
-_AMAZON = "eni"
 
 
 class Predictor:
@@ -50,11 +45,7 @@ class Predictor:
                 return Prediction(connection, OPEN, f"the rules could not be evaluated: {error}", connection.source)
 
     def _hidden_policies(self) -> list[str]:
-        interfaces = self._node.interfaces()
-        programs = [program for interface, program in _HIDDEN_POLICIES.items() if interface in interfaces]
-        if any(name.startswith(_AMAZON) for name in interfaces):
-            programs.append("Amazon's CNI")
-        return [f"the network policies of {program} are not evaluated" for program in programs]
+        return [f"the network policies of {program} are not evaluated" for program in hidden_policies(self._node)]
 
 
 def _first_packets(connection: Connection) -> Packets:

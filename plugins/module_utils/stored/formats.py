@@ -52,18 +52,20 @@ RUNTIME_RECORD = Format("runtime record")
 #: Version 3 adds the markers of ``cluster/kinds.py``.
 #: Version 4 adds what the checks of the pod network read, and in archives the workloads.
 #: Version 5 adds ``nftablesMarkMask`` of a FelixConfiguration.
-CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict], key="nodenet_format")
+#: Version 6 adds BGPPeers, and the mesh and the port of a BGPConfiguration.
+CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict], key="nodenet_format")
 
 # Only on the controller.
 #: Version 3 adds ``losses``. An older plan counts as one that has shown none.
 PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}], key="plan_format")
-#: Version 2 adds the summaries of the nodes.
-AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}], key="verify_format")
+#: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
+AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict], key="verify_format")
 LAST_SERVICES = Format("services of the last snapshot")
 LAST_RUN = Format("last run")
 #: Version 2 adds parts, and fields at the end of links and routes. Where they are missing, they read as unknown.
 #: Version 3 lists the tables that have native rules.
-COLLECTED_NODE = Format("collected node", [dict, _with_native_tables])
+#: Version 4 adds parts and fields as version 2 does, such as WireGuard peers and BGP sessions.
+COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict])
 POD_NAMES = Format("pod names")
 
 #: The version of each format that the node agent reads.

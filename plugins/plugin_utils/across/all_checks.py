@@ -7,17 +7,17 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ...module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ...module_utils.diagnosis.check import failure_of
 from ...module_utils.diagnosis.summary import Summary
 from ...module_utils.finding import Finding, merge_subjects
-from ...module_utils.netfilter.errors import reason_of
-from . import egress, mtu, tunnel_ends
+from . import agents, egress, mtu, tunnel_ends
 from .check import AcrossCheck, Summaries
 
 CHECKS: tuple[AcrossCheck, ...] = (
     tunnel_ends.CHECK,
     mtu.CHECK,
     egress.CHECK,
+    agents.CHECK,
 )
 
 
@@ -32,7 +32,7 @@ def findings_across(by_host: Mapping[str, Summary]) -> dict[str, list[Finding]]:
                     findings.setdefault(summaries.hosts[node], []).append(finding)
         except Exception as error:
             # A defect of one check must not hide the outage that another one finds.
-            note = NOT_DIAGNOSED.finding(f"{check.subject} could not be compared between the nodes: {reason_of(error)}")
+            failure = failure_of(f"{check.subject} could not be compared between the nodes", error).finding()
             for host in summaries.hosts.values():
-                findings.setdefault(host, []).append(note)
+                findings.setdefault(host, []).append(failure)
     return {host: list(merge_subjects(of_host).values()) for host, of_host in findings.items()}

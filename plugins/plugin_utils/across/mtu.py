@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from ...module_utils.diagnosis.cause import UNKNOWN, WORKS, Cause
+from ...module_utils.diagnosis.cause import UNCERTAIN, UNKNOWN, WORKS, Cause
 from ...module_utils.diagnosis.pod_network.facts import SIZES, Exit, Sizes
 from ...module_utils.finding import BROKEN, WARNING, Code, Finding
 from ...module_utils.netfilter.model import FAMILIES
@@ -57,8 +57,10 @@ def own_causes(sizes: Sizes, peer_pod_mtu: int) -> Iterator[Cause]:
                             f"{text}. The ICMP errors that tell them so {sizes.icmp_stop}",
                             outcome=WORKS if is_lost else UNKNOWN)
         elif 0 < way_out.uplink_mtu < inner + way_out.overhead:
-            yield Cause(MTU_TOO_LARGE, f"{pods}, and the tunnel {way_out.link} adds {way_out.overhead} bytes, but "
-                                       f"{way_out.uplink} has the MTU {way_out.uplink_mtu}", outcome=WORKS)
+            # A VLAN whose parent has the full size limits only what this node sends, and the node knows that limit.
+            code = UNCERTAIN if way_out.accepted_mtu >= inner + way_out.overhead else MTU_TOO_LARGE
+            yield Cause(code, f"{pods}, and the tunnel {way_out.link} adds {way_out.overhead} bytes, but "
+                              f"{way_out.uplink} has the MTU {way_out.uplink_mtu}", outcome=WORKS)
 
 
 def arrival_cause(sender: Sizes, name: str, receiver: Sizes) -> Cause | None:
@@ -66,7 +68,8 @@ def arrival_cause(sender: Sizes, name: str, receiver: Sizes) -> Cause | None:
     for way_out in sender.exits:
         size = _frame_size(sender, way_out, receiver.pod_mtu)
         for way_in in receiver.exits:
-            if way_in.segment == way_out.segment != "" and 0 < way_in.uplink_mtu < size - _TOLERANCE:
+            accepted = max(way_in.uplink_mtu, way_in.accepted_mtu)
+            if way_in.segment == way_out.segment != "" and 0 < accepted < size - _TOLERANCE:
                 return Cause(LARGE_PACKETS_LOST, f"{way_in.uplink} of {name} has the MTU {way_in.uplink_mtu}, but "
                              f"other nodes in {way_in.segment} send packets of {size} bytes to its pods",
                              outcome=WORKS)

@@ -11,6 +11,7 @@ from typing import Any
 
 from ...module_utils.diagnosis.cause import UNKNOWN, Cause
 from ...module_utils.diagnosis.checks.pod_routes import POD_ROUTE
+from ...module_utils.diagnosis.networks.cni import TUNNEL_TITLES, VXLAN
 from ...module_utils.diagnosis.pod_network.facts import (
     FAULTS,
     POD_NETWORK_RISK,
@@ -23,8 +24,6 @@ from ...module_utils.diagnosis.pod_network.facts import (
     Tunnel,
     TunnelEnds,
 )
-from ...module_utils.diagnosis.pod_network.objects import VXLAN
-from ...module_utils.diagnosis.pod_network.ways import TITLES
 from ...module_utils.finding import Finding
 from ...module_utils.netfilter.model import FAMILIES
 from ..all_codes import audit_codes
@@ -62,7 +61,10 @@ def mismatch(sender: str, entry: Entry, receiver: TunnelEnds,
     of_kind = [tunnel for tunnel in receiver.tunnels if tunnel.kind == sent.kind]
     if not of_kind:
         return peer, Cause(TUNNEL_MISSING, f"other nodes send the packets for the pods of {peer} through a tunnel, but "
-                                           f"it has no device for {TITLES[sent.kind]} that is up")
+                                           f"it has no device for {TUNNEL_TITLES[sent.kind]} that is up")
+    if sent.key and all(tunnel.key not in ("", sent.key) for tunnel in of_kind):
+        return sender, Cause(TUNNEL_ENTRY, f"the WireGuard link {sent.name} of {sender} has the public key {sent.key} "
+                                           f"for {peer}, but {peer} has {of_kind[0].key}")
     if sent.kind == VXLAN and sent.vni and all(tunnel.vni and not tunnel.takes_any for tunnel in of_kind):
         matching = [tunnel for tunnel in of_kind if (tunnel.vni, tunnel.port) == (sent.vni, sent.port)]
         if not matching:
@@ -126,7 +128,7 @@ def _run(summaries: Summaries) -> Iterator[tuple[str, Finding]]:
             if node not in stopped:
                 yield node, about_pods(cause, ends[receiver if cause.code == TUNNEL_ENTRY else node])
         yield from _unpublished_macs(ends)
-        yield from _without_peer_routes(ends, stopped, family)
+        yield from _without_peer_routes(ends, {node for node in faults if faults[node]}, family)
 
 
 def _unpublished_macs(ends: Mapping[str, TunnelEnds]) -> Iterator[tuple[str, Finding]]:

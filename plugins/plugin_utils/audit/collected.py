@@ -15,11 +15,12 @@ from typing import Any
 
 from ...module_utils.audit.audit import ModuleAudit, Read, audit
 from ...module_utils.audit.changes import Changes, LogEntry, entries_from_json
-from ...module_utils.audit.comparison import Comparison, earlier_runs_fact
+from ...module_utils.audit.comparison import Comparison
 from ...module_utils.felix.options import PARAMETERS
 from ...module_utils.files.content import InputFile, read_text
 from ...module_utils.messages import one_line
 from ...module_utils.node_state.from_capture import CapturedState
+from ...module_utils.node_state.parts.host import earlier_runs_fact
 from ...module_utils.stored.formats import COLLECTED_NODE
 
 #: Options of earlier runs that can contain whole objects. An audit inherits none of them.

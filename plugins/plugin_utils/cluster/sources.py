@@ -25,14 +25,14 @@ from ...module_utils.files.content import InputError, check_not_redacted
 from ..bundles.contents import Member, files_below, has_members, members_of
 from ..bundles.layouts import OBJECTS, is_bundle_archive, may_be_needed
 from ..vault import decrypted, use_vault_passwords
-from ..workloads.fields import BLOCKS, WORKLOAD_RESOURCES, kind_of
+from ..workloads.fields import ROUTING_RESOURCES, WORKLOAD_RESOURCES, kind_of
 from .file import load_items, no_garbage_collection, parse_documents
+from .old_versions import as_version
 from .selection import title
-from .version_3 import as_version_3
 
 #: Other programs have kinds with the same names, such as the Nodes of Longhorn.
 _API_GROUPS = {kind: {path.split("/")[2] if path.startswith("/apis/") else "" for path in found.paths}
-               for kind, found in {**RESOURCES, BLOCKS.kind: BLOCKS}.items()}
+               for kind, found in {**RESOURCES, **ROUTING_RESOURCES}.items()}
 _kinds_in = re.compile(rb"kind[\"']?\s*:\s*[\"']?(\w+?)(?:List)?\b").findall
 _begins_like_objects = re.compile(rb"(?:\s|#[^\n]*\n)*(?:[{\[]|---|(?:- )?(?:apiVersion|kind|items|metadata):)").match
 #: Older versions of troubleshoot.sh write no kinds.
@@ -176,7 +176,7 @@ def _merge(found: Iterable[tuple[str, Any]]) -> Iterator[Any]:
                 identity[1] not in _API_GROUPS or (identity[0] and group not in _API_GROUPS[identity[1]])):
             continue
         # The later fields are for the diagnosis. No rule depends on them, and some change often.
-        content = as_version_3(reduce_items([item]))
+        content = as_version(3, reduce_items([item]))
         first_path, first_content = seen.setdefault(identity, (path, content))
         if first_path == path:
             yield item

@@ -10,7 +10,7 @@ from contextlib import suppress
 from typing import Any
 
 from ...module_utils.cluster.workloads import Pod
-from ...module_utils.diagnosis.pod_network.objects import read_cni_objects
+from ...module_utils.diagnosis.networks.all_cnis import pools_in
 from ...module_utils.kube_proxy.objects.cluster import Node
 from ...module_utils.netfilter.model import FAMILIES
 from ...module_utils.probes.model import family_in
@@ -46,8 +46,7 @@ def is_forbidden(address: str) -> bool:
 
 def enabled_pools(items: Sequence[Any]) -> list[str]:
     """Return the networks from which Calico gives addresses to pods. A disabled pool can stand for outside hosts."""
-    return [pool.network for family in FAMILIES for pool in read_cni_objects(items, family).pools
-            if not pool.is_disabled]
+    return [pool.network for pool in pools_in(items) if not pool.is_disabled]
 
 
 class OwnAddresses:

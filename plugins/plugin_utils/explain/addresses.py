@@ -19,7 +19,7 @@ from ...module_utils.diagnosis.frontends import (
     UNUSED_IP,
     frontends_of,
 )
-from ...module_utils.diagnosis.view import pool_networks
+from ...module_utils.diagnosis.networks.all_cnis import pool_networks
 from ...module_utils.felix.floating_ips.objects import read_endpoints
 from ...module_utils.kube_proxy.objects.cluster import Cluster
 from ...module_utils.kube_proxy.objects.services import ServicePort

@@ -8,10 +8,11 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ...module_utils.diagnosis.cause import FAILS, UNCERTAIN, UNKNOWN, WORKS, Cause
+from ...module_utils.diagnosis.cause import FAILS, NOT_DIAGNOSED, UNCERTAIN, UNKNOWN, WORKS, Cause
+from ...module_utils.diagnosis.check import CHECK_FAILED
 from ...module_utils.diagnosis.coverage import LARGE_PACKETS
 from ...module_utils.finding import BROKEN, NOTE, Finding
-from ...module_utils.messages import printable
+from ...module_utils.messages import first_names, printable
 from ...module_utils.trace.model.rules import DNAT, DROP, REJECT
 from ..across.mtu import LARGE_PACKETS_LOST
 from ..report.audit import wrap
@@ -54,6 +55,8 @@ def answer_of(follower: Follower, probes: Probes | None = None) -> Answer:
     word, summary = _summary(paths)
     details = list(_translation(paths)) if word == YES else []
     broken = {finding.code for finding in remarks if finding.severity == BROKEN}
+    if word == YES and any(finding.code == CHECK_FAILED.name for finding in remarks):
+        word, summary, details = UNKNOWN, "Unknown.", []
     if word == YES and broken:
         word, details = PARTLY, []
         rest = "their large packets are lost" if LARGE_PACKETS_LOST.name in broken else "others fail"
@@ -152,6 +155,9 @@ def _translation(paths: Sequence[Path]) -> Iterator[Line]:
 
 def _causes(causes: Mapping[Cause, Collection[str]]) -> Iterator[Line]:
     for cause, nodes in list(causes.items())[:_MAX_NAMED]:
+        if cause.code == NOT_DIAGNOSED:
+            yield "Missing", _on_nodes(nodes, f"{cause.text} ({cause.code.name}). {cause.fix or cause.code.fix}")
+            continue
         yield "Cause", _on_nodes(nodes, f"{cause.text} ({cause.code.name})")
         if cause.step:
             yield "Rule", describe_step(cause.step)
@@ -173,5 +179,4 @@ def _on_nodes(nodes: Collection[str], text: str) -> str:
 
 
 def _some(texts: Iterable[str]) -> str:
-    names = list(dict.fromkeys(texts))
-    return ", ".join(names[:_MAX_NAMED]) + (f" and {len(names) - _MAX_NAMED} more" if names[_MAX_NAMED:] else "")
+    return first_names(list(dict.fromkeys(texts)), _MAX_NAMED)

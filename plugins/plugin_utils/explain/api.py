@@ -16,12 +16,12 @@ from ...module_utils.cluster.kinds import markers
 from ...module_utils.cluster.listing import RESOURCES, Pager
 from ...module_utils.cluster.reduce import has_calico
 from ...module_utils.cluster.workloads import POD
-from ...module_utils.diagnosis.view import pool_networks
+from ...module_utils.diagnosis.networks.all_cnis import pool_networks
 from ..cluster.api import CalicoUnavailable, Forbidden, list_resource
 from ..cluster.time_limit import TimeLimit
 from ..cluster.transport import connected
 from ..workloads.api import read_workloads
-from ..workloads.fields import BLOCKS, WORKLOAD_RESOURCES
+from ..workloads.fields import ROUTING_RESOURCES, WORKLOAD_RESOURCES
 from ..workloads.objects import read_marker
 from .addresses import node_at, read_addresses, service_port_at
 from .names import SERVICE_LABEL, Names, Target
@@ -58,7 +58,9 @@ class _Reader:
         """Read and return all objects of a kind that only makes the answer more exact."""
         try:
             with suppress(Forbidden):
-                return self.select(kind, field_selector=RESOURCES[kind].field_selector)
+                items = self.select(kind, field_selector=RESOURCES[kind].field_selector)
+                self.markers += markers([kind])
+                return items
         except CalicoUnavailable as error:
             self.notes.append(str(error))
         return []
@@ -96,8 +98,9 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
         try:
             reader.select("Node")
             is_calico = has_calico(reader.if_allowed("IPPool"))
-            for kind in ("FelixConfiguration", "BGPConfiguration") if is_calico else ():
-                reader.if_allowed(kind)
+            if is_calico:
+                for kind in ("FelixConfiguration", "BGPConfiguration", "ClusterInformation"):
+                    reader.if_allowed(kind)
             (_read_address if names.target.address else _read_name)(reader, names.target)
             if any((item.get("spec") or {}).get("externalIPs") for item in reader.items):
                 # It tells whether kube-proxy serves them.
@@ -110,7 +113,7 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
             raise ClusterFileError(f"{error}. Allow the verb list for this resource") from None
     # Only Calico's rules name policies.
     resources = {kind: resource for kind, resource in WORKLOAD_RESOURCES.items() if kind != POD}
-    policies = read_workloads(api, {**resources, BLOCKS.kind: BLOCKS}, reader.notes, limit) if is_calico else []
+    policies = read_workloads(api, {**resources, **ROUTING_RESOURCES}, reader.notes, limit) if is_calico else []
     return [*reader.items, *policies, *reader.markers], list(dict.fromkeys(reader.notes))
 
 

@@ -13,7 +13,6 @@ from ...module_utils.diagnosis.cause import Cause
 from ...module_utils.diagnosis.check import Hop
 from ...module_utils.diagnosis.pod_network.facts import Sizes, TunnelEnds
 from ...module_utils.diagnosis.pod_network.summaries import sizes, tunnel_ends
-from ...module_utils.diagnosis.pod_network.ways import ways_of
 from ...module_utils.netfilter.errors import NetfilterError
 from ..across.mtu import arrival_cause, own_causes
 from ..across.tunnel_ends import mismatch
@@ -32,9 +31,9 @@ def side_of(hop: Hop, of_reply: bool) -> Side | None:
     if hop.view.rules.routing and (hop.sender if of_reply else hop.next_node):
         # The checks of the hop report a part that cannot be read.
         with suppress(NetfilterError):
-            own = ways_of(hop.view)
-            ways = [way for way, in_reply in own.of_hop(hop) if in_reply == of_reply]
-            return Side(hop.view.node_name, tunnel_ends(own, ways), sizes(own, ways) if ways else None)
+            network = hop.view.network
+            routes = [to_peer for to_peer, in_reply in network.peers.of_hop(hop) if in_reply == of_reply]
+            return Side(hop.view.node_name, tunnel_ends(network, routes), sizes(network, routes) if routes else None)
     return None
 
 

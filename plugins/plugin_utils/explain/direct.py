@@ -10,8 +10,8 @@ from ...module_utils.diagnosis.check import Hop
 from ...module_utils.diagnosis.frontends import FLOATING_IP, HOST_PORT, POD, UNUSED_IP
 from ...module_utils.diagnosis.intent import NO_ENDPOINTS, endpoint_of
 from ...module_utils.diagnosis.judge import DIVERTED
-from ...module_utils.diagnosis.proxy_rules import OTHER_PROXY, REDIRECTED
-from ...module_utils.kube_proxy.other_proxies import ebpf_dataplanes
+from ...module_utils.diagnosis.pod_network.evidence import hidden_dataplane
+from ...module_utils.diagnosis.proxy_rules import REDIRECTED
 from ...module_utils.trace.model.describe import describe_endpoint
 from ...module_utils.trace.model.rules import DNAT
 
@@ -25,9 +25,8 @@ def misdirected(hop: Hop) -> Cause | None:
     if hop.intent.port:
         return None
     branch, is_local, endpoints = exchange.request.branch, exchange.request.is_local, hop.intent.endpoints or ()
-    if exchange.works and (dataplanes := ebpf_dataplanes(view.state)):
-        return Cause(OTHER_PROXY, f"{dataplanes[0]} decides with eBPF programs, which are not evaluated",
-                     outcome=UNKNOWN, fix="Check the connection with its tools, or with nodenet_connect")
+    if exchange.works and (hidden := hidden_dataplane(view.network)):
+        return hidden
     if not endpoint_of(view, branch.packets, endpoints):
         if branch.original:
             is_certain = kind in (POD, HOST_PORT, FLOATING_IP) and not is_local

@@ -12,13 +12,15 @@ from ...module_utils.diagnosis.cause import FAILS, NOT_DIAGNOSED, NOT_MASQUERADE
 from ...module_utils.diagnosis.checks.pod_routes import POD_ROUTE
 from ...module_utils.diagnosis.intent import NO_ENDPOINTS
 from ...module_utils.diagnosis.judge import UNMASQUERADED
+from ...module_utils.diagnosis.pod_network.evidence import open_cause
+from ...module_utils.diagnosis.pod_network.facts import NO_PEER_ROUTE
 from ...module_utils.diagnosis.view import NodeView
 from ...module_utils.finding import Finding
 from ...module_utils.kube_proxy.arguments import ProxyParams
 from ...module_utils.netfilter.errors import NetfilterError
 from ...module_utils.node_state.state import NodeState
 from ...module_utils.trace.model.values import network_ranges
-from .gateways import Router, assumed_gateway, foreign_gateway, router_of
+from .crossing import Departure, NodeEnd, crossing_cause, end_of
 from .hops import Request, Way, ways_through
 from .nodes import open_node
 from .paths import Path, Problem, Visit
@@ -34,8 +36,8 @@ class _Arrival(NamedTuple):
     bypass: Problem | None = None
     #: Why the way so far is not certain. The path still fails if it fails later.
     doubt: Problem | None = None
-    #: That of the way through the node before.
-    gateway: str = ""
+    #: How it has left the node before.
+    departure: Departure | None = None
 
 
 class Follower:
@@ -47,8 +49,10 @@ class Follower:
         self.notes: dict[str, set[str]] = {}
         self.remarks: dict[Finding, set[str]] = {}
         self._paths: list[Path] = []
-        self._routers: dict[str, Router] = {}
+        self._ends: dict[str, NodeEnd | None] = {}
         self._arrivals: dict[str, list[_Arrival]] = {}
+        #: The paths that end for lack of a route, by the node that should have announced it.
+        self._unlearned: dict[str, list[tuple[tuple[Visit, ...], Problem]]] = {}
         for frontend in question.destination.frontends:
             node = question.source.node or frontend.node
             if question.destination.problem:
@@ -77,6 +81,7 @@ class Follower:
             # Different ways through the node before can end with the same request.
             requests = {arrival.request.key: arrival.request for arrival in self._arrivals[node]}
             ways = {key: list(ways_through(self.question, view, request)) for key, request in requests.items()}
+            self._ends[node] = end_of(view)
         except NetfilterError as error:
             self.give_up(node, Cause(NOT_DIAGNOSED, f"the rules could not be evaluated: {error}"))
             return
@@ -84,7 +89,7 @@ class Follower:
             self._note(node, text)
         for finding in findings:
             self.remarks.setdefault(finding, set()).add(node)
-        self._routers[node] = router_of(view)
+        self._end_unlearned(node)
         for arrival in self._arrivals.pop(node):
             visits, request, bypass = arrival[:3]
             if bypass and not self._routes_back(view, request, bypass.node):
@@ -93,31 +98,51 @@ class Follower:
                 continue
             # A client of a headless Service takes any of its addresses.
             share = 1.0 if visits else 1 / len(self.question.destination.frontends)
-            there, back = self._assumed_gateways(view, arrival)
             for way in ways[request.key]:
                 visit = way.visit._replace(share=way.visit.share * share)
-                self._leave((*visits, visit), way, arrival.doubt or there or (None if way.cause else back))
+                crossing = self._crossing(arrival, way)
+                if crossing and crossing.cause.outcome == FAILS:
+                    self._end((*visits, visit), crossing)
+                else:
+                    self._leave((*visits, visit), way, arrival.doubt or crossing)
 
     def give_up(self, node: str, cause: Cause) -> None:
         """End the paths that wait for a node whose state is not available."""
+        self._end_unlearned(node)
         for arrival in self._arrivals.pop(node):
             unread = Problem(node, cause._replace(outcome=UNKNOWN))
             for problem in filter(None, (arrival.bypass, arrival.doubt and unread)):
                 self._remark(*problem)
             self._end((*arrival.visits, Visit(node)), arrival.doubt or unread)
 
-    def _assumed_gateways(self, view: NodeView, arrival: _Arrival) -> tuple[Problem | None, Problem | None]:
-        """Return a problem for the request and one for the reply, if only a gateway connects two nodes."""
-        if not arrival.visits:
-            return None, None
-        before, here = self._routers[arrival.visits[-1].node], self._routers[view.node_name]
-        source, routing = arrival.request.source, view.rules.routing
-        there = assumed_gateway(arrival.gateway, arrival.request.destination, before, here)
-        back = None
-        if routing and source and (self.question.source.node or source != self.question.address):
-            gateway = foreign_gateway(view, routing.route_to(network_ranges(source)), source)
-            back = assumed_gateway(gateway, source, here, before)
-        return there and Problem(before.name, there), back and Problem(here.name, back._replace(in_reply=True))
+    def _end_unlearned(self, node: str) -> None:
+        """End the paths that lack a route to a node's pods, with that node's reason if it has one."""
+        end = self._ends.get(node)
+        causes = end.bgp_causes if end else {}
+        for visits, problem in self._unlearned.pop(node, []):
+            if reason := causes.get(problem.node) or causes.get(""):
+                text = f"{problem.node} has no route to this node's pods: {reason.text}"
+                self._end((*visits, Visit(node)), Problem(node, reason._replace(text=text)))
+            else:
+                self._end(visits, problem)
+
+    def _crossing(self, arrival: _Arrival, way: Way) -> Problem | None:
+        """Return a problem unless request and reply are shown to get from one node to the other."""
+        # What this node knows about a failure says more.
+        if not arrival.visits or (way.cause and way.cause.outcome == FAILS):
+            return None
+        before, here = self._ends[arrival.visits[-1].node], self._ends[way.visit.node]
+        if before is None or here is None:
+            # The hop of that node is open.
+            return None
+        if arrival.departure is None:
+            return Problem(before.name, open_cause(f"it is not known how requests leave for {here.name}"))
+        if cause := crossing_cause(arrival.departure, before, here):
+            return Problem(before.name, cause)
+        if way.cause or way.reply is None:
+            return None
+        cause = crossing_cause(way.reply, here, before)
+        return Problem(here.name, cause._replace(in_reply=True)) if cause else None
 
     def _routes_back(self, view: NodeView, request: Request, node: str) -> bool:
         routing = view.rules.routing
@@ -137,7 +162,11 @@ class Follower:
         if cause and cause.outcome == FAILS:
             if doubt:
                 self._remark(*doubt)
-            self._end(visits, Problem(node, cause))
+            if way.bgp_peer and cause.code == NO_PEER_ROUTE:
+                self._unlearned.setdefault(way.bgp_peer, []).append((visits, Problem(node, cause)))
+                self._arrivals.setdefault(way.bgp_peer, [])
+            else:
+                self._end(visits, Problem(node, cause))
             return
         if cause and doubt:
             self._remark(node, cause)
@@ -149,7 +178,7 @@ class Follower:
         if not request.source:
             self._note(node, "The request is assumed to leave with the primary address of the node")
             request = request._replace(source=next(iter(self.question.addresses_of(node)), ""))
-        self._arrivals.setdefault(following, []).append(_Arrival(visits, request, bypass, doubt, way.gateway))
+        self._arrivals.setdefault(following, []).append(_Arrival(visits, request, bypass, doubt, way.departure))
 
     def _note(self, node: str, text: str) -> None:
         self.notes.setdefault(text, set()).add(node)

@@ -15,19 +15,22 @@ from ...module_utils.diagnosis.diagnosis import hop_causes
 from ...module_utils.diagnosis.frontends import POD
 from ...module_utils.diagnosis.intent import Intent, endpoint_of
 from ...module_utils.diagnosis.judge import conditional, judge
+from ...module_utils.diagnosis.pod_network.evidence import hidden_dataplane, unattached_pod
+from ...module_utils.diagnosis.pod_network.facts import NO_PEER_ROUTE
 from ...module_utils.diagnosis.view import REMOTE_POD, NodeView
 from ...module_utils.trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from ...module_utils.trace.model.packets import NEW, Branch, Packets
-from ...module_utils.trace.model.ranges import ANY, Ranges, intersect, only, only_interface, single
+from ...module_utils.trace.model.ranges import ANY, Ranges, intersect, only, only_interface, single, subtract
 from ...module_utils.trace.model.values import CLIENT_PORT, address_number, network_ranges, protocol_number
 from .between import Side, causes_between, side_of
+from .crossing import Departure, departure_of
 from .direct import misdirected
-from .gateways import foreign_gateway
 from .names import with_port
 from .paths import Visit
 from .pods import is_in_disabled_pool
 from .question import Question
-from .unchecked import coverage_of, unread_rules
+from .unchecked import coverage_of
+from .unread import may_decide, unread_input
 
 _OPEN_FIELDS = "the source address or an interface"
 
@@ -41,7 +44,7 @@ class Request(NamedTuple):
     port: int
     #: None on the first node.
     sender: Sender | None = None
-    #: What the node before is compared with this one by.
+    #: The tunnels and MTUs of the node before.
     side: Side | None = None
 
     @property
@@ -61,38 +64,72 @@ class Way(NamedTuple):
     #: The node that gets it next, or empty, and the request as it leaves. Its source is empty if that is unknown.
     next_node: str
     leaving: Request
-    #: The gateway to which a request for a pod goes, if that is not known to be a node.
-    gateway: str
+    #: How the request leaves for the next node, and the reply for the one before.
+    departure: Departure | None
+    reply: Departure | None
+    #: The node to whose pods a route is missing that BGP should give. The reason can be there.
+    bgp_peer: str
 
 
 def ways_through(question: Question, view: NodeView, request: Request) -> Iterator[Way]:
     """Yield all ways. Raises ``NetfilterError``."""
-    rules, destination = view.rules, network_ranges(request.destination)
-    is_local_pod = request.source and not request.sender and question.source.node == view.node_name
-    sent, from_node = with_interfaces(rules, Packets(
-        network_ranges(request.source) if request.source else sender(rules, destination), destination,
-        single(protocol_number(question.frontend.protocol)), single(CLIENT_PORT), single(request.port),
-        in_interface=pod_interfaces(view, network_ranges(request.source)) if is_local_pod else ANY, state=NEW))
-    exchanges = connect(rules, Branch(sent), from_node, all_steps=True)
+    sent, from_node = _first_packets(question, view, request)
+    exchanges = connect(view.rules, Branch(sent), from_node, all_steps=True)
     client_kind = _client_kind(question, request, from_node)
     hops = [_hop(question, view, request, client_kind, sent, exchange) for exchange in exchanges]
     verdicts = [misdirected(hop) or judge(hop.exchange, hop.intent) for hop in hops]
     working = {_target(hop) for hop, verdict in zip(hops, verdicts) if not verdict}
-    has_open_fields, unread = _has_open_fields(exchanges), unread_rules(view)
+    has_open_fields, unread = _has_open_fields(exchanges), unread_input(view)
     for hop, verdict in zip(hops, verdicts):
         branch = hop.exchange.request.branch
         # That other endpoints are reached does not make the failure of this one uncertain.
-        if verdict and (branch.assumptions or has_open_fields) and working and (
-                _target(hop) in working or _target(hop) not in question.endpoints):
+        can_work = _target(hop) in working or (bool(working) and _target(hop) not in question.endpoints)
+        is_conditional = bool(branch.assumptions or has_open_fields) and can_work
+        if unread and verdict and (is_conditional or may_decide(view, hop, verdict)):
+            yield _way(hop, [unread], has_open_fields)
+            continue
+        if verdict and is_conditional:
             verdict = conditional(verdict, branch, view)
         # A check knows the reason behind what the judge sees, such as the option that closes a node port.
-        causes = [*hop_causes(hop), *causes_between(request.side, hop),
-                  *filter(None, [verdict or _unknown_end(hop) or unread])]
-        stopping = [cause for cause in causes if cause.outcome != WORKS]
-        leaving = _leaving(hop)
-        yield Way(_visit(hop, has_open_fields), min(stopping, key=lambda cause: cause.outcome != FAILS, default=None),
-                  [cause for cause in causes if cause.outcome == WORKS], hop.next_node, leaving,
-                  foreign_gateway(view, branch.route, leaving.destination))
+        causes = [*hop_causes(hop), *causes_between(request.side, hop)]
+        yield _way(hop, [*causes, *filter(None, [verdict or unread or _not_shown(hop)])], has_open_fields)
+
+
+def _first_packets(question: Question, view: NodeView, request: Request) -> tuple[Packets, bool]:
+    """Return the request as it enters the node, and whether a process of the node sends it."""
+    destination, interface = network_ranges(request.destination), ANY
+    source = network_ranges(request.source) if request.source else sender(view.rules, destination)
+    if request.sender and intersect(source, subtract(view.node_addresses, view.rules.local)):
+        interface = view.network.link_from_node(source)
+    elif request.source and not request.sender and question.source.node == view.node_name:
+        interface = pod_interfaces(view, source)
+    return with_interfaces(view.rules, Packets(
+        source, destination, single(protocol_number(question.frontend.protocol)), single(CLIENT_PORT),
+        single(request.port), in_interface=interface, state=NEW))
+
+
+def _way(hop: Hop, causes: Sequence[Cause], has_open_fields: bool) -> Way:
+    stopping = [cause for cause in causes if cause.outcome != WORKS]
+    departure = reply = None
+    if hop.next_node:
+        departure = departure_of(hop.view, hop.next_node, hop.exchange.request.branch)
+    if hop.sender and hop.exchange.works and hop.exchange.later:
+        reply = departure_of(hop.view, hop.sender.node, hop.exchange.later[0].branch)
+    unlearned = (to_peer.peer for to_peer, _in_reply in hop.view.network.peers.of_hop(hop) if to_peer.awaits_bgp)
+    return Way(_visit(hop, has_open_fields), min(stopping, key=lambda cause: cause.outcome != FAILS, default=None),
+               [cause for cause in causes if cause.outcome == WORKS], hop.next_node, _leaving(hop), departure, reply,
+               next(unlearned, "") if any(cause.code == NO_PEER_ROUTE for cause in stopping) else "")
+
+
+def _not_shown(hop: Hop) -> Cause | None:
+    """Return what is missing to show that a request which the rules accept gets from its pod to the next one."""
+    view = hop.view
+    for node, address in ((hop.source_node, hop.sent.source),
+                          (hop.destination_node, hop.exchange.request.branch.packets.destination)):
+        is_local_pod = node == view.node_name and not intersect(address, view.hosts)
+        if is_local_pod and (cause := hidden_dataplane(view.network) or unattached_pod(view.network, address)):
+            return cause
+    return _unknown_end(hop)
 
 
 def _client_kind(question: Question, request: Request, from_node: bool) -> str:
@@ -130,10 +167,8 @@ def _leaves_cluster(hop: Hop) -> bool:
     """Return whether a request goes on to a host that is on no known node."""
     if hop.next_node or hop.destination_node or hop.exchange.request.is_local:
         return False
-    route, routing = hop.exchange.request.branch.route, hop.view.rules.routing
-    # Each pod of Calico has a route of its own.
-    return not (route and routing and not route.gateway and route.network.endswith(("/32", "/128"))
-                and any(routing.links[name].kind == "veth" for name in route.interfaces if name in routing.links))
+    route = hop.exchange.request.branch.route
+    return not (route and hop.view.network.leads_into_pair(route))
 
 
 def _unknown_end(hop: Hop) -> Cause | None:
@@ -146,9 +181,6 @@ def _unknown_end(hop: Hop) -> Cause | None:
         return Cause(NOT_DIAGNOSED, f"requests go on to {_target(hop)}, a pod on no known node", outcome=UNKNOWN,
                      fix="Check that a pod has this address. If so, add the Pod to the input, or nodeName to its "
                      "EndpointSlice")
-    if hop.view.rules.routing is None:
-        return Cause(NOT_DIAGNOSED, f"the rules let requests to {_target(hop)} pass, but the node's route out of the "
-                     "cluster is unknown", outcome=UNKNOWN, fix="Save the routes of the node, too")
     return None
 
 

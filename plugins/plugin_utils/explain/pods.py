@@ -11,7 +11,7 @@ from ipaddress import ip_address, ip_network
 from typing import Any
 
 from ...module_utils.cluster.workloads import Pod
-from ...module_utils.diagnosis.pod_network.objects import read_cni_objects
+from ...module_utils.diagnosis.networks.all_cnis import pools_in, read_cnis
 from ...module_utils.kube_proxy.objects.cluster import Node
 from ...module_utils.kube_proxy.objects.fields import ProxyObject
 from ..workloads.pods import parse_pod
@@ -70,9 +70,9 @@ def pods_behind(slices: Iterable[Any], items: Iterable[Any]) -> dict[str, Pod]:
 
 
 def node_with_block(address: str, items: Iterable[Any]) -> tuple[str, str]:
-    """Return the node to which Calico has given the block of an address, and that block; else empty texts."""
-    blocks = read_cni_objects((raw for raw in items if isinstance(raw, dict)), family_at(address)).blocks
-    return next(((node, block) for node, networks in blocks.items() for block in networks
+    """Return the node to which the CNI has given the block of an address, and that block; else empty texts."""
+    return next(((node, block) for cni in read_cnis(items, family_at(address))
+                 for node, networks in (cni.blocks or {}).items() for block in networks
                  if is_within(address, [block])), ("", ""))
 
 
@@ -88,8 +88,7 @@ def guess_node(address: str, nodes: Mapping[str, Node], items: Iterable[Any], no
 
 def is_in_disabled_pool(address: str, items: Iterable[Any]) -> bool:
     """Return whether an address is in a pool that gives no addresses to pods. Such pools exempt hosts from NAT."""
-    pools = read_cni_objects((raw for raw in items if isinstance(raw, dict)), family_at(address)).pools
-    return is_within(address, (pool.network for pool in pools if pool.is_disabled))
+    return is_within(address, (pool.network for pool in pools_in(items) if pool.is_disabled))
 
 
 def node_with_pod_cidr(address: str, nodes: Mapping[str, Node]) -> tuple[str, str]:

@@ -8,8 +8,9 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ...module_utils.cluster.kept_fields import MARKER_KIND
 from ...module_utils.cluster.reduce import is_proxy_config
-from ...module_utils.diagnosis.view import pool_networks
+from ...module_utils.diagnosis.networks.all_cnis import pool_networks
 from ...module_utils.kube_proxy.objects.cluster import Cluster, Node
 from ...module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ...module_utils.messages import short_repr
@@ -22,7 +23,8 @@ from .services import service_named, to_service
 from .source import Source, find_source
 from .workloads import AskedWorkloads, asked_workloads
 
-_NETWORK_KINDS = ("Node", "IPPool", "BlockAffinity", "BGPConfiguration", "FelixConfiguration")
+_NETWORK_KINDS = ("Node", "IPPool", "BlockAffinity", "BGPConfiguration", "FelixConfiguration", "BGPPeer",
+                  "ClusterInformation", MARKER_KIND)
 
 
 class Question(NamedTuple):

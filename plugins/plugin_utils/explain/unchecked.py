@@ -10,23 +10,16 @@ from contextlib import suppress
 
 from ...module_utils.diagnosis import coverage
 from ...module_utils.diagnosis.all_checks import CHECKS
-from ...module_utils.diagnosis.cause import NOT_DIAGNOSED, UNKNOWN, Cause
 from ...module_utils.diagnosis.check import Hop
 from ...module_utils.diagnosis.frontends import NODE_PORT
-from ...module_utils.diagnosis.view import NodeView
-from ...module_utils.kube_proxy.other_proxies import ebpf_dataplanes
-from ...module_utils.messages import one_line
-from ...module_utils.netfilter.errors import BackendError, NetfilterError
-from ...module_utils.netfilter.saved.tools import legacy_advice
-from ...module_utils.node_state.from_files import SavedState
-from ...module_utils.node_state.parts.network import NETWORK
+from ...module_utils.diagnosis.networks.all_cnis import hidden_policies
 from ...module_utils.trace.model.ranges import intersect
 
 
 def coverage_of(hop: Hop, leaves_cluster: bool) -> dict[str, bool]:
     """Return whether each subject was checked."""
     view = hop.view
-    subjects = dict.fromkeys([*_of_path(hop, leaves_cluster), *_unsaved(view)], False)
+    subjects = dict.fromkeys(_of_path(hop, leaves_cluster), False)
     for check in CHECKS:
         # If a check fails, its subjects stay unchecked. hop_causes reports the error.
         with suppress(Exception):
@@ -35,34 +28,6 @@ def coverage_of(hop: Hop, leaves_cluster: bool) -> dict[str, bool]:
                 missing = {f"the {part.title} of {{node}}": False for part in parts if not view.state.has(part)}
                 subjects.update(missing or (check.coverage(hop) if check.coverage else {}))
     return subjects
-
-
-def unread_rules(view: NodeView) -> Cause | None:
-    """Return a cause if the node has a table that the trace has left out."""
-    for kind, name in view.state.native_tables(view.family):
-        try:
-            view.state.table(kind, name)
-        except NetfilterError:
-            return Cause(NOT_DIAGNOSED, f"the nftables table {kind} {one_line(name)} is not evaluated", outcome=UNKNOWN,
-                         fix="Check the rules of this table, or try a connection with nodenet_connect")
-    return None
-
-
-def _unsaved(view: NodeView) -> Iterator[str]:
-    """Yield what saved files lack, whichever checks there are."""
-    state, dumps = view.state, []
-    if view.rules.routing is None:
-        yield f"the {NETWORK.title} of {{node}}"
-    if not isinstance(state, SavedState):
-        return
-    with suppress(BackendError):
-        dumps = list(state.dumps(view.family).values())
-    if not dumps:
-        yield "the iptables rules of {node}"
-    elif len(dumps) == 1 and legacy_advice(dumps[0], view.family):
-        yield "the legacy iptables rules of {node}"
-    if not state.all_tables():
-        yield "any nftables tables of {node}"
 
 
 def _of_path(hop: Hop, leaves_cluster: bool) -> Iterator[str]:
@@ -75,4 +40,4 @@ def _of_path(hop: Hop, leaves_cluster: bool) -> Iterator[str]:
     else:
         yield coverage.BEHIND_NODE if leaves_cluster else coverage.LISTENER
         yield coverage.LARGE_PACKETS
-    yield from (f"the eBPF programs of {name}" for name in ebpf_dataplanes(hop.view.state))
+    yield from (f"the network policies of {name}" for name in hidden_policies(hop.view.state))

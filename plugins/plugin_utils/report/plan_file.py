@@ -12,15 +12,13 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
-from ...module_utils.cluster.kinds import without_markers
 from ...module_utils.cluster.reduce import compress_document
 from ...module_utils.messages import short_repr
 from ...module_utils.stored import version_1
 from ...module_utils.stored.format import StateError
 from ...module_utils.stored.formats import CLUSTER_SNAPSHOT, PLAN
 from ..cluster.file import load_items
-from ..cluster.version_3 import as_version_3
-from ..cluster.version_4 import as_version_4
+from ..cluster.old_versions import as_version
 from ..files import sha256_of, write_private
 
 #: The parts of ``review``, which only a plan for current endpoints has.
@@ -64,11 +62,11 @@ def is_planned_input(plan: Mapping[str, Any], snapshot: str) -> bool:
     if not planned or not snapshot:
         return not planned and not snapshot
     version = plan["snapshot"].get("format")
-    if version not in (1, 2, 3, 4):
-        return _has_checksum(Path(snapshot).read_bytes(), planned) or _has_same_rules(
-            str(plan["snapshot"].get("path")), planned, snapshot)
-    items = load_items(snapshot) if version >= 3 else without_markers(load_items(snapshot))
-    items = as_version_4(items) if version == 4 else as_version_3(items)
+    if version not in (1, 2, 3, 4) and _has_same_rules(str(plan["snapshot"].get("path")), planned, snapshot):
+        return True
+    if version not in (1, 2, 3, 4, 5):
+        return _has_checksum(Path(snapshot).read_bytes(), planned)
+    items = as_version(version, load_items(snapshot))
     documents = version_1.cluster_snapshots(items) if version == 1 else [
         {CLUSTER_SNAPSHOT.key: version, "apiVersion": "v1", "kind": "List", "items": items}]
     return any(_has_checksum(compress_document(document), planned) for document in documents)
@@ -87,7 +85,7 @@ def _has_same_rules(planned_path: str, sha256: str, snapshot: str) -> bool:
 
 
 def _without_status(snapshot: str) -> list[Any]:
-    """Return the objects without conditions of Nodes and blocks of pools, which change without anybody's action."""
+    """Return the objects without conditions of Nodes, blocks of pools and BGP sessions. No rule depends on them."""
     return [{**item, "status": {**item["status"], "conditions": None}}
             if item["kind"] == "Node" and isinstance(item.get("status"), dict) else item
-            for item in load_items(snapshot) if item["kind"] != "BlockAffinity"]
+            for item in as_version(5, load_items(snapshot)) if item["kind"] != "BlockAffinity"]

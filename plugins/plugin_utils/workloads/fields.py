@@ -23,8 +23,9 @@ from ...module_utils.cluster.workloads import (
 CALICO_RESOURCES = {CALICO_POLICY: calico_resource(NETWORK_POLICY, "networkpolicies"),
                     GLOBAL_POLICY: calico_resource(GLOBAL_POLICY, "globalnetworkpolicies"),
                     HOST_ENDPOINT: calico_resource(HOST_ENDPOINT, "hostendpoints")}
-#: Audits add these to their snapshot. A plan does not read them, because they change when nodes get more pods.
-BLOCKS = calico_resource("BlockAffinity", "blockaffinities")
+#: Audits add these to their snapshot. A plan does not read them, because no rule depends on them.
+ROUTING_RESOURCES = {"BlockAffinity": calico_resource("BlockAffinity", "blockaffinities"),
+                     "BGPPeer": calico_resource("BGPPeer", "bgppeers")}
 WORKLOAD_RESOURCES = {
     NAMESPACE: Resource(NAMESPACE, ("/api/v1/namespaces",)),
     NETWORK_POLICY: Resource(NETWORK_POLICY, ("/apis/networking.k8s.io/v1/networkpolicies",)),

@@ -7,10 +7,9 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_item
-from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.pod_network.objects import (
-    CniNode,
-    read_cni_objects,
-)
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.networks.calico import Calico
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.networks.cni import Published
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.networks.flannel import Flannel
 from support.builders import kubernetes_node
 
 FLANNEL = "flannel.alpha.coreos.com/"
@@ -22,22 +21,21 @@ def test_a_heartbeat_is_no_change_of_a_node():
     assert reduce_item(beats[0]) == reduce_item(beats[1]) != reduce_item(kubernetes_node("node1", ready="Unknown"))
 
 
-def read(family, annotations):
+def read(family, annotations, cni=Flannel):
     item = kubernetes_node("node1")
     item["metadata"]["annotations"] = annotations
-    return read_cni_objects([reduce_item(item)], family).nodes["node1"]
+    return cni([reduce_item(item)], family).published("node1")
 
 
 def test_each_family_has_its_own_annotations():
     annotations = {FLANNEL + "backend-type": "vxlan", FLANNEL + "public-ipv6": "2001:DB8:0::1",
                    FLANNEL + "backend-v6-data": '{"VNI": 2, "VtepMAC": "02:00:00:00:00:0A"}'}
-    assert read("ipv6", annotations) == CniNode(flannel_address="2001:db8::1", flannel_backend="vxlan", vni=2,
-                                                mac="02:00:00:00:00:0a")
-    assert read("ipv4", annotations) == CniNode()
+    assert read("ipv6", annotations) == Published("2001:db8::1", 2, "02:00:00:00:00:0a")
+    assert read("ipv4", annotations) == Published()
 
 
 @pytest.mark.parametrize("data", ["null", "{", "[]", '{"VtepMAC": "x", "VNI": "many"}', 7])
 def test_invalid_annotations_are_unknown(data):
-    node = read("ipv4", {FLANNEL + "public-ip": "192.0.2.1", FLANNEL + "backend-data": data,
-                         "projectcalico.org/IPv4Address": "none"})
-    assert (node.mac, node.vni, node.calico_address) == ("", 0, "")
+    annotations = {FLANNEL + "public-ip": "192.0.2.1", FLANNEL + "backend-data": data,
+                   "projectcalico.org/IPv4Address": "none"}
+    assert (read("ipv4", annotations), read("ipv4", annotations, Calico)) == (Published("192.0.2.1"), Published())

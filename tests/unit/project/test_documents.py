@@ -15,7 +15,10 @@ from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import Mo
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import BLOCKS, WORKLOAD_RESOURCES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import (
+    ROUTING_RESOURCES,
+    WORKLOAD_RESOURCES,
+)
 from support.builders import render
 
 _TOP = Path(__file__).parents[3]
@@ -122,7 +125,7 @@ def test_the_security_page_lists_the_rights_for_reading_the_api() -> None:
     role = yaml.safe_load(text.partition("```yaml\n")[2].partition("```")[0])
     given = {(group, resource) for rule in role["rules"] for group in rule["apiGroups"]
              for resource in rule["resources"]}
-    paths = [path.split("/") for kind in (*RESOURCES.values(), *WORKLOAD_RESOURCES.values(), BLOCKS)
+    paths = [path.split("/") for kind in {**RESOURCES, **WORKLOAD_RESOURCES, **ROUTING_RESOURCES}.values()
              for path in kind.paths]
     # /api/v1/RESOURCE, and /apis/GROUP/VERSION/RESOURCE
     asked = {(path[2] if path[1] == "apis" else "", path[-1]) for path in paths}

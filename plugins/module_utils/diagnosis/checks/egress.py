@@ -9,32 +9,29 @@ comparison with the other nodes.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from ...cluster.workloads import Pod
 from ...finding import Finding
-from ...netfilter.kernel.routes import OVERLAYS, PAIRS
+from ...netfilter.kernel.routes import OVERLAYS
 from ...node_state.parts.network import NETWORK
 from ...trace.evaluate.connection import Exchange, connect
 from ...trace.model.packets import Branch, Observer
-from ...trace.model.ranges import Ranges, interface_names, intersect, only, single, subtract
-from ...trace.model.routing import UNICAST, Routing
-from ...trace.model.values import address_number, network_ranges
+from ...trace.model.ranges import Ranges, interface_names, intersect, single, subtract
+from ...trace.model.routing import Routing
+from ...trace.model.values import address_number
 from ..cause import Cause
 from ..check import Check, Hop
 from ..clients import INTERNET, Client, host_in
 from ..drops import BLOCKED
 from ..frontends import OUTSIDE_HOST
 from ..judge import judge
-from ..masquerading import (
-    MASQUERADE_MISSING,
-    POD_ADDRESS_KEPT,
-    POD_MASQUERADED,
-    POD_OUTSIDE_POOLS,
-    pool_of,
-    source_cause,
-    unrouted_pod,
-)
+from ..masquerading import MASQUERADE_MISSING, POD_ADDRESS_KEPT, POD_MASQUERADED, source_cause
+from ..networks.calico_nat import POD_OUTSIDE_POOLS
+from ..networks.cni import PodPool
+from ..pod_network.network import PodNetwork
 from ..policies.denial import NETWORK_POLICY
 from ..summary import Fact
 from ..view import NodeView
@@ -68,25 +65,27 @@ class _Result(NamedTuple):
 
 
 def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
-    routing = view.rules.routing
-    if routing is None:
-        return
-    results = [_trace(view, pod) for pod in _routed_pods(view, routing)]
-    for network, bridge in _bridges(view, routing):
-        results += _trace_bridge(view, network, bridge)
-    causes = [result.cause for result in results if result.cause]
-    yield from (cause.finding() for cause in causes if cause.code == POD_OUTSIDE_POOLS)
-    if any(cause.code == NETWORK_POLICY for cause in causes):
-        yield NETWORK_POLICY.finding("a NetworkPolicy keeps some pods from hosts outside the cluster",
-                                     sorted({policy for cause in causes for policy in cause.policies}))
-    # A rule that exempts single pods is intended.
-    masquerading = {pool_of(view, pod.address) for pod, cause in results if cause and cause.code == POD_MASQUERADED}
-    yield from (cause.finding() for pod, cause in results
-                if cause and cause.code == MASQUERADE_MISSING and pool_of(view, pod.address) not in masquerading)
-    yield from (cause.finding() for pod, cause in results if cause and cause.code == POD_ADDRESS_KEPT
-                and (pool := pool_of(view, pod.address)) and not pool.nat_outgoing)
-    if egress := _summary(view, routing, results):
+    network = view.network
+    results = [_trace(view, pod) for pod in _routed_pods(network)]
+    for bridge in network.bridges:
+        results += _trace_bridge(view, network.subnets(bridge), bridge)
+    yield from _findings([(network.pool_of(pod.address[0]), cause) for pod, cause in results if cause])
+    if egress := _summary(view, network.routing, results):
         yield Fact(TOPIC, egress)
+
+
+def _findings(causes: Sequence[tuple[PodPool | None, Cause]]) -> Iterator[Finding]:
+    """Yield what this node can judge alone. Each cause comes with the pool of its pod."""
+    masquerading = {pool for pool, cause in causes if cause.code == POD_MASQUERADED}
+    for pool, cause in causes:
+        if cause.code == NETWORK_POLICY:
+            yield NETWORK_POLICY.finding("a NetworkPolicy keeps some pods from hosts outside the cluster",
+                                         sorted(cause.policies))
+        # A rule that exempts single pods is intended.
+        contradicts_pool = cause.code == MASQUERADE_MISSING and pool not in masquerading
+        follows_pool = cause.code == POD_ADDRESS_KEPT and pool is not None and not pool.nat_outgoing
+        if contradicts_pool or follows_pool or cause.code == POD_OUTSIDE_POOLS:
+            yield cause.finding()
 
 
 def _summary(view: NodeView, routing: Routing, results: Sequence[_Result]) -> Egress | None:
@@ -96,7 +95,7 @@ def _summary(view: NodeView, routing: Routing, results: Sequence[_Result]) -> Eg
     if MASQUERADE_MISSING in by_code:
         return Egress(DECIDED)
     if cause := by_code.get(POD_ADDRESS_KEPT):
-        if all(pool_of(view, pod.address) for pod, _cause in results):
+        if all(view.network.pool_of(pod.address[0]) for pod, _cause in results):
             return Egress(DECIDED)
         has_overlay = any(routing.links[name].kind in OVERLAYS for route in view.pod_routes
                           for name in route.interfaces if name in routing.links)
@@ -106,31 +105,14 @@ def _summary(view: NodeView, routing: Routing, results: Sequence[_Result]) -> Eg
     return None
 
 
-def _routed_pods(view: NodeView, routing: Routing) -> Iterator[Client]:
-    """Yield some pods of each pool that have an interface of their own, also those outside all networks of pods."""
-    counts: dict[object, int] = {}
-    known = set(view.pod_routes)
-    for route in routing.routes:
-        if route.type != UNICAST or route.gateway or not route.interfaces:
-            continue
-        name, address = route.interfaces[0], network_ranges(route.network)
-        is_pod = name.startswith("cali") or (
-            route in known and name in routing.links and routing.links[name].kind in PAIRS)
-        if is_pod and only(address) is not None and not intersect(address, view.hosts):
-            pool = pool_of(view, address)
-            counts[pool] = counts.get(pool, 0) + 1
-            if counts[pool] <= _MOST_PODS:
-                yield Client(address, interface_names(name))
-
-
-def _bridges(view: NodeView, routing: Routing) -> Iterator[tuple[Ranges, str]]:
-    """Yield the bridges that have pods. The plugin bridge writes its rules for each pod, so an empty one has none."""
-    in_use = {link.master for link in routing.links.values() if link.kind == "veth"}
-    for route in view.pod_routes:
-        if route.type == UNICAST and not route.gateway and route.interfaces and route.interfaces[0] in in_use:
-            network = network_ranges(route.network)
-            if routing.is_bridge(route.interfaces[0]) and not intersect(network, view.node_addresses):
-                yield network, route.interfaces[0]
+def _routed_pods(network: PodNetwork) -> Iterator[Client]:
+    """Yield some pods of each pool that have a link of their own, also those outside all pools."""
+    counts: Counter[PodPool | None] = Counter()
+    for link, address in network.routed_pods.items():
+        pool = network.pool_of(address[0])
+        counts[pool] += 1
+        if counts[pool] <= _MOST_PODS:
+            yield Client(address, interface_names(link))
 
 
 def _trace_bridge(view: NodeView, network: Ranges, bridge: str) -> Iterator[_Result]:
@@ -173,8 +155,15 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
         yield source_cause(view, request.branch)
     for node, address, pod in ((hop.source_node, hop.sent.source, hop.source_pod),
                                (hop.destination_node, request.branch.packets.destination, hop.destination_pod)):
-        if pod and node not in ("", view.node_name) and (cause := unrouted_pod(view, address, pod)):
+        if pod and node not in ("", view.node_name) and (cause := _unrouted_pod(view.network, address, pod)):
             yield cause._replace(in_reply=pod is hop.source_pod)
+
+
+def _unrouted_pod(network: PodNetwork, address: Ranges, pod: Pod) -> Cause | None:
+    """Return a cause if the CNI gives no route to a pod of another node, and no other program has."""
+    route = network.route_to(address[0])
+    has_route = not route.network.endswith("/0") and not any(map(network.is_closed_bridge, route.interfaces))
+    return None if has_route or pod.is_host_network else network.cni.foreign_pod_cause(network, pod.title, address[0])
 
 
 CHECK = Check("pods to the outside", [NETWORK], of_family=_of_family, of_hop=_of_hop, needs_services=False)

@@ -1,22 +1,37 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Checks the way to the pods of each other node, and returns the facts that nodes are compared by."""
+"""Checks the route to the pods of each other node, and returns the facts that nodes are compared by."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ...finding import Code, Finding
-from ...node_state.parts.neighbours import FDB, NEIGHBOURS
+from ...messages import first_names
 from ...node_state.parts.network import NETWORK
+from ...trace.model.packets import Step
+from ...trace.model.ranges import intersect, single
 from ...trace.model.values import address_number
-from ..cause import FAILS, NOT_DIAGNOSED, UNKNOWN, Cause
+from ..cause import FAILS, UNKNOWN, Cause
 from ..check import Check, Hop
-from ..pod_network.facts import MOST, PEER_FAULTS, POD_NETWORK_RISK, SIZES, TUNNEL_ENDS, Fault
-from ..pod_network.objects import VXLAN, WIREGUARD
+from ..networks.cni import WIREGUARD
+from ..pod_network.bgp import sessions_of
+from ..pod_network.evidence import lacking_input
+from ..pod_network.facts import (
+    ALLOWED_IPS,
+    MOST,
+    PEER_FAULTS,
+    POD_NETWORK_RISK,
+    SIZES,
+    TUNNEL_ENDS,
+    TUNNEL_ENTRY,
+    Fault,
+)
+from ..pod_network.network import PodNetwork, has_routes
+from ..pod_network.node_address import address_cause
+from ..pod_network.peer_route import PeerRoute
 from ..pod_network.summaries import sizes, tunnel_ends
-from ..pod_network.ways import Way, Ways, has_routes, ways_of
 from ..summary import Fact
 from ..view import NodeView
 
@@ -25,85 +40,102 @@ _NAMED = 3
 
 
 def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
-    own = ways_of(view)
-    # flannel publishes its address only when it has made its device.
-    if not (view.pod_routes or own.pods or own.local_endpoints or (own.uses_flannel and own.published.is_ready)):
-        # The CNI has not started yet.
+    network = view.network
+    if not network.has_started:
         return
-    ways = own.to_all_peers
-    reported: dict[Cause, list[Way]] = {}
-    for way in ways:
-        if way.cause and _has_pods(view, way):
-            reported.setdefault(way.cause, []).append(way)
-    yield from _findings(own, reported)
-    yield from (cause.finding(own.services_at(own.local_endpoints)) for cause in own.address_causes)
-    if lacking := _lacking(view, ways):
-        yield NOT_DIAGNOSED.finding(f"the entries of the tunnel are not checked without the node's {lacking}")
-    faults = [Fault("", cause.code.name, cause.text) for cause in own.address_causes if cause.outcome == FAILS]
-    faults += [Fault("" if way.is_general and way.cause in reported else way.peer, way.cause.code.name, way.cause.text,
-                     "" if way.cause in reported else own.network_of(way))
-               for way in sorted(ways, key=lambda way: (way.cause not in reported, way.peer < view.node_name, way.peer))
-               if way.cause and way.cause.outcome == FAILS]
-    yield Fact(PEER_FAULTS, list(dict.fromkeys(faults))[:MOST])
-    yield Fact(TUNNEL_ENDS, tunnel_ends(own, ways))
-    if mtus := sizes(own, ways):
+    routes = [_explained(network, to_peer) for to_peer in network.peers.all]
+    reported: dict[Cause, list[PeerRoute]] = {}
+    for to_peer in routes:
+        if to_peer.cause and _has_pods(view, to_peer):
+            reported.setdefault(to_peer.cause, []).append(to_peer)
+    yield from _findings(network, reported)
+    own = list(filter(None, [address_cause(network)]))
+    yield from (cause.finding(network.services_at(network.local_endpoints)) for cause in own)
+    yield from (cause.finding() for cause in _unaddressed_tunnels(network, routes))
+    lacking = (lacking_input(network, layer) for to_peer in routes for layer in to_peer.layers)
+    yield from (cause.finding() for cause in dict.fromkeys(filter(None, lacking)))
+    yield Fact(PEER_FAULTS, list(dict.fromkeys(_faults(network, own, routes, reported)))[:MOST])
+    yield Fact(TUNNEL_ENDS, tunnel_ends(network, routes))
+    if mtus := sizes(network, routes):
         yield Fact(SIZES, mtus)
 
 
-def _has_pods(view: NodeView, way: Way) -> bool:
-    """Return whether pods are known to be at the end of a way. Without service rules for them, they may be gone."""
-    if not (view.cluster.ports[view.family] and view.has_own_rules):
-        return bool(way.endpoints)
-    return any(view.is_programmed(address_number(address)) for address in way.endpoints)
+def _explained(network: PodNetwork, to_peer: PeerRoute) -> PeerRoute:
+    sessions = sessions_of(network)
+    return sessions.explained(to_peer) if sessions else to_peer
 
 
-def _findings(own: Ways, reported: Mapping[Cause, Sequence[Way]]) -> Iterator[Finding]:
-    by_code: dict[Code, list[Cause]] = {}
+def _has_pods(view: NodeView, to_peer: PeerRoute) -> bool:
+    """Return whether pods are known to be at the end of a route. Without service rules for them, they may be gone."""
+    if not view.has_services:
+        return bool(to_peer.endpoints)
+    return any(view.is_programmed(address_number(address)) for address in to_peer.endpoints)
+
+
+def _faults(network: PodNetwork, own: Sequence[Cause], routes: Sequence[PeerRoute],
+            reported: Collection[Cause]) -> Iterator[Fault]:
+    """Yield the certain faults, the reported ones first. Each node begins with the peer after it."""
+    yield from (Fault("", cause.code.name, cause.evidence) for cause in own if cause.outcome == FAILS)
+    for to_peer in sorted(routes, key=lambda to: (to.cause not in reported, to.peer < network.node, to.peer)):
+        cause = to_peer.cause
+        if cause is None or cause.outcome != FAILS:
+            continue
+        if cause in reported:
+            yield Fault("" if to_peer.is_general else to_peer.peer, cause.code.name, cause.evidence)
+        elif not any(other.code == cause.code for other in own):
+            yield Fault(to_peer.peer, cause.code.name, cause.evidence, network.peers.network_of(to_peer))
+
+
+def _findings(network: PodNetwork, reported: Mapping[Cause, Sequence[PeerRoute]]) -> Iterator[Finding]:
+    groups: dict[tuple[Code, Step | None], list[Cause]] = {}
     for cause in sorted(reported, key=lambda cause: cause.text):
-        by_code.setdefault(cause.code, []).append(cause)
-    for causes in by_code.values():
-        groups = [[cause] for cause in causes] if len(causes) <= _NAMED else [causes]
-        for group in groups:
-            ways = [way for cause in group for way in reported[cause]]
-            others = sorted({way.peer for way in ways} - {ways[0].peer}) if len(group) > 1 else []
-            more = f" and {len(others) - _NAMED} more" if len(others) > _NAMED else ""
-            text = group[0].text + (f". The same is true for {', '.join(others[:_NAMED])}{more}" if others else "")
-            yield group[0]._replace(text=text).finding(
-                own.services_at(address for way in ways for address in way.endpoints))
+        groups.setdefault((cause.code, cause.step), []).append(cause)
+    for (_code, step), causes in groups.items():
+        if step or len(causes) > _NAMED:
+            yield _shared_finding(network, causes[0], [to_peer for cause in causes for to_peer in reported[cause]])
+        else:
+            yield from (_shared_finding(network, cause, reported[cause]) for cause in causes)
 
 
-def _lacking(view: NodeView, ways: Sequence[Way]) -> str:
-    uses_entries = any(way.tunnel and way.tunnel.kind == VXLAN for way in ways)
-    return " and ".join(part.title for part in (NEIGHBOURS, FDB) if uses_entries and not view.state.has(part))
+def _shared_finding(network: PodNetwork, cause: Cause, routes: Sequence[PeerRoute]) -> Finding:
+    finding = cause.finding(network.services_at(address for to_peer in routes for address in to_peer.endpoints))
+    others = sorted({to_peer.peer for to_peer in routes if to_peer.cause != cause} - {routes[0].peer})
+    if not others:
+        return finding
+    return finding._replace(evidence=f"{finding.evidence}. The same is true for {first_names(others, _NAMED)}")
+
+
+def _unaddressed_tunnels(network: PodNetwork, routes: Sequence[PeerRoute]) -> Iterator[Cause]:
+    """Yield a cause if the CNI's WireGuard link has no address. Its peers accept only addresses of pods."""
+    for to_peer in routes[:1]:
+        expected = network.cni.expected_route(network, to_peer.peer, to_peer.address)
+        if expected is None or (expected.kind, expected.device) != (WIREGUARD, to_peer.link):
+            continue
+        source = network.routing.preferred_source(to_peer.route, single(to_peer.address))
+        if source and not network.subnets(to_peer.link) and not intersect(source, network.view.pod_networks):
+            yield Cause(ALLOWED_IPS, f"the WireGuard link {to_peer.link} has no address, so the node sends to other "
+                        f"nodes' pods from {network.view.rules.address_text(source[0])}, which is not in their allowed "
+                        "IPs", fix=TUNNEL_ENTRY.fix)
 
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:
-    own = ways_of(hop.view)
-    ways = list(own.of_hop(hop))
-    yield from (way.cause._replace(in_reply=in_reply) for way, in_reply in ways if way.cause)
-    yield from _detours(own, hop, ways)
-    if any(way.tunnel or way.route.gateway for way, _in_reply in ways):
-        yield from own.address_causes
-    if lacking := _lacking(hop.view, [way for way, _in_reply in ways]):
-        yield Cause(NOT_DIAGNOSED, f"the way through the tunnel is unknown without the node's {lacking}",
-                    outcome=UNKNOWN, fix="Save the output of `ip -j neigh` and `bridge -j fdb`, too")
+    network = hop.view.network
+    for to_peer, in_reply in network.peers.of_hop(hop):
+        if cause := _explained(network, to_peer).cause or _detour(hop, to_peer, in_reply):
+            yield cause._replace(in_reply=in_reply)
+        if to_peer.tunnel or to_peer.route.gateway:
+            yield from filter(None, [address_cause(network)])
 
 
-def _detours(own: Ways, hop: Hop, ways: Sequence[tuple[Way, bool]]) -> Iterator[Cause]:
-    """Yield a cause if packets go to another node than the one on the traced path."""
-    for way, in_reply in ways:
-        traced, actual = hop.sender.node if in_reply and hop.sender else hop.next_node, own.next_nodes(way)
-        if traced and actual and traced not in actual and not way.cause:
-            text = (f"{'replies' if in_reply else 'requests'} go to {min(actual)}, not to {traced}. A node that sees "
-                    "only one direction of a connection can drop it")
-            yield Cause(POD_NETWORK_RISK, text, outcome=UNKNOWN, in_reply=in_reply)
+def _detour(hop: Hop, to_peer: PeerRoute, in_reply: bool) -> Cause | None:
+    """Return a cause if packets go to another node than the one on the traced path."""
+    traced = hop.sender.node if in_reply and hop.sender else hop.next_node
+    actual = hop.view.network.nodes_with(to_peer.outer if to_peer.tunnel else to_peer.route.gateway)
+    if not traced or not actual or traced in actual:
+        return None
+    return Cause(POD_NETWORK_RISK, f"{'replies' if in_reply else 'requests'} go to {min(actual)}, not to {traced}. A "
+                 "node that sees only one direction of a connection can drop it", outcome=UNKNOWN)
 
 
-def _coverage(hop: Hop) -> dict[str, bool]:
-    own = ways_of(hop.view)
-    kinds = {own.links[way.link].kind for way, _in_reply in own.of_hop(hop) if way.link}
-    return {"the keys and peers of WireGuard": False} if WIREGUARD in kinds else {}
-
-
-CHECK = Check("ways to other nodes", [NETWORK], of_family=_of_family, of_hop=_of_hop, coverage=_coverage,
-              applies=has_routes, needs_pod_routes=False, needs_services=False)
+CHECK = Check("ways to other nodes", [NETWORK], of_family=_of_family, of_hop=_of_hop, applies=has_routes,
+              needs_pod_routes=False, needs_services=False)

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Checks the links between a node and its own pods: whether they are up, and the hairpin mode of a bridge."""
+"""Checks the links between a node and its own pods: their state, the pods' gateway, and hairpin mode."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ from ..cause import UNCERTAIN, UNKNOWN, Cause
 from ..check import Check, Hop
 from ..drops import LINK_DOWN
 from ..pod_network.facts import LINK_FAULTS, MOST, POD_NETWORK_RISK, Fault
-from ..pod_network.ways import Ways, down_text, has_routes, ways_of
+from ..pod_network.network import PodNetwork, has_routes
 from ..summary import Fact
 from ..view import NodeView
 
@@ -30,13 +30,13 @@ HAIRPIN_OFF = Code(
 
 
 def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
-    own = ways_of(view)
+    own = view.network
 
     def services_in(pods: Ranges) -> list[str]:
         return own.services_at(address for address in own.local_endpoints if contains(pods, address_number(address)))
 
     faults = []
-    for pods, cause, is_bridge in _down_links(own, is_audit=True):
+    for pods, cause, is_bridge in _cut_off(own, is_audit=True):
         # A pod that is no endpoint may be starting.
         if (services := services_in(pods)) or is_bridge:
             yield cause.finding(services)
@@ -50,38 +50,41 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
 
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:
-    own, branch, name = ways_of(hop.view), hop.exchange.request.branch, hop.view.node_name
+    own, branch, name = hop.view.network, hop.exchange.request.branch, hop.view.node_name
     ends = [addresses for node, addresses in ((hop.source_node, hop.sent.source),
                                               (hop.destination_node, branch.packets.destination))
             if node == name and only(addresses) is not None and not intersect(addresses, hop.view.hosts)]
-    yield from (cause for pods, cause, _is_bridge in _down_links(own, is_audit=False)
+    yield from (cause for pods, cause, _is_bridge in _cut_off(own, is_audit=False)
                 if any(intersect(pods, addresses) for addresses in ends))
     if branch.is_bridged and hop.sent.source == branch.packets.destination:
         yield from filter(None, (_hairpin(own, bridge) for bridge in own.bridges
                                  if intersect(own.subnets(bridge), hop.sent.source)))
 
 
-def _down_links(own: Ways, is_audit: bool) -> Iterator[tuple[Ranges, Cause, bool]]:
-    """Yield the addresses of pods behind a link that is down, the cause, and whether it is the bridge of all pods."""
+def _cut_off(own: PodNetwork, is_audit: bool) -> Iterator[tuple[Ranges, Cause, bool]]:
+    """Yield the addresses of pods that cannot reach their node, the cause, and whether it is the bridge of all pods."""
     for name, pod in own.routed_pods.items():
         if own.links[name].is_down:
             address = own.view.rules.address_text(pod[0])
-            yield pod, Cause(LINK_DOWN, f"{down_text(name, own.links[name])}. It leads to the pod {address}"), False
+            yield pod, Cause(LINK_DOWN, f"{own.down_text(name)}. It leads to the pod {address}"), False
+        else:
+            gateway_causes = (cni.gateway_cause(own, name) for cni in own.all_cnis)
+            yield from ((pod, cause, False) for cause in gateway_causes if cause)
     for bridge, ports in own.bridges.items():
         pods, down = own.subnets(bridge), [port for port in ports if own.links[port].is_down]
         if own.links[bridge].up is False:
-            yield pods, Cause(LINK_DOWN, f"{down_text(bridge, own.links[bridge])}. It is the bridge of the node's "
+            yield pods, Cause(LINK_DOWN, f"{own.down_text(bridge)}. It is the bridge of the node's "
                                          "pods"), True
         elif len(down) == len(ports):
             yield pods, Cause(LINK_DOWN, f"all ports of the bridge {bridge} are down"), False
         else:
             # The port of a new pod has no carrier for a moment. The bridge does not tell which pod is behind a port.
             for port in [port for port in down if not is_audit or own.links[port].up is False][:1]:
-                yield pods, Cause(POD_NETWORK_RISK, f"{down_text(port, own.links[port])}. It leads to one of the pods "
+                yield pods, Cause(POD_NETWORK_RISK, f"{own.down_text(port)}. It leads to one of the pods "
                                   f"on the bridge {bridge}", outcome=UNKNOWN, fix=LINK_DOWN.fix), False
 
 
-def _hairpin(own: Ways, bridge: str) -> Cause | None:
+def _hairpin(own: PodNetwork, bridge: str) -> Cause | None:
     """Return a cause if the bridge does not send a pod's packet back on the port on which it came."""
     ports = own.bridges[bridge]
     off = sorted(port for port in ports if own.links[port].hairpin is False)

@@ -7,19 +7,19 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from ...finding import NOTE, WARNING, Code, Finding
 from ...netfilter.kernel.routes import Route
 from ...node_state.parts.network import NETWORK
 from ...trace.model.ranges import contains, intersect, only, single
 from ...trace.model.routing import UNICAST, Routing
-from ...trace.model.values import network_ranges
 from ..cause import UNKNOWN, WORKS, Cause
 from ..check import Check, Hop
 from ..clients import own_networks
 from ..drops import LINK_DOWN
-from ..pod_network.facts import NO_PEER_ROUTE, TUNNEL_MISSING
-from ..pod_network.objects import IPIP, VXLAN
+from ..networks.cni import IPIP, VXLAN
+from ..pod_network.facts import BGP_DOWN, NO_PEER_ROUTE, TUNNEL_MISSING, WRONG_NODE_ADDRESS
 from ..view import NodeView
 from .address_conflicts import ADDRESS_CONFLICT
 
@@ -32,11 +32,19 @@ DEFAULT_ROUTE = Code("default-route", NOTE, "only the default route leads to the
                      "Check that the gateway has routes to the pods")
 
 
+class _UsualRoutes(NamedTuple):
+    """What some of the node's routes to the pods of other nodes are like."""
+
+    are_specific: bool
+    lead_to_nodes: bool
+    use_tunnel: bool
+
+
 def _of_family(view: NodeView) -> Iterator[Finding]:
     routing = view.rules.routing
     if routing is None:
         return
-    borders = sorted({border for route in routing.routes for border in network_ranges(route.network)})
+    borders = view.network.borders
     # The pods of a block have the same route.
     blocks: dict[tuple[str, int], list[int]] = {}
     for address, node in view.pod_endpoints.items():
@@ -68,51 +76,50 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
 
 def _causes(view: NodeView, routing: Routing, pods: Sequence[tuple[str, int]]) -> Iterator[Cause | None]:
     """Yield what is unusual about the route to each pod, which is given by its node and its address."""
-    routes = [routing.route_to(single(address)) for _node, address in pods]
-    gateways = view.pod_gateways
-    has_specific_routes = bool(gateways) or any(
-        node != view.node_name and route.type == UNICAST and not route.network.endswith("/0")
-        for (node, _address), route in zip(pods, routes))
-    has_direct_routes = bool(intersect(gateways, view.node_addresses))
-    has_tunnel = any(routing.links[name].kind in (VXLAN, IPIP) for route in view.pod_routes
-                     for name in route.interfaces)
-    for (node, address), route in zip(pods, routes):
-        is_default, is_own = route.network.endswith("/0"), node == view.node_name
-        if route.type != UNICAST:
-            yield None
-            continue
-        if is_own and (route.gateway or is_default):
-            cause = Cause(POD_ROUTE, "the route to some pods of the node itself leads to a gateway")
-        elif is_default and has_specific_routes:
-            cause = Cause(POD_ROUTE, f"pods of {node} have only the default route, unlike those of other nodes")
-        elif is_default:
-            cause = Cause(DEFAULT_ROUTE, "pods of other nodes have only the default route")
-        elif not is_own and gateways and _is_closed_bridge(routing, route) and contains(view.assigned, address):
-            cause = Cause(ADDRESS_CONFLICT, f"the network {route.network} of the bridge {route.interfaces[0]} hides "
-                                            "the route to pods of other nodes")
-        elif (has_direct_routes or (has_tunnel and _belongs_in_tunnel(view, address))) and _leads_to_other_neighbour(
-                view, route, view.cluster.nodes[node].addresses):
-            cause = Cause(POD_ROUTE, f"the route `{route.network} via {route.gateway}` does not lead to {node}")
-        else:
-            yield None
-            continue
-        if overridden := routing.overriding_rule(single(address)):
-            cause = Cause(ROUTING_RULE, overridden)
+    network = view.network
+    remote = (network.route_to(address) for node, address in pods if node != view.node_name)
+    usual = _UsualRoutes(
+        bool(view.pod_gateways) or any(route.type == UNICAST and not route.network.endswith("/0") for route in remote),
+        bool(intersect(view.pod_gateways, view.node_addresses)),
+        any(network.kind_of(name) in (VXLAN, IPIP) for route in view.pod_routes for name in route.interfaces))
+    for node, address in pods:
+        cause = _unusual(view, usual, node, address)
+        if cause and (overridden := routing.overriding_rule(single(address))):
+            cause = Cause(ROUTING_RULE, overridden, outcome=UNKNOWN)
         # If the gateway is a node, explain follows the packets there.
-        is_followed = not is_own and intersect(view.addresses([route.gateway]), view.node_addresses)
-        yield cause._replace(outcome=WORKS if is_followed or cause.code == DEFAULT_ROUTE else UNKNOWN)
+        if cause and node != view.node_name and network.nodes_with(network.route_to(address).gateway):
+            cause = cause._replace(outcome=WORKS)
+        yield cause
+
+
+def _unusual(view: NodeView, usual: _UsualRoutes, node: str, address: int) -> Cause | None:
+    route = view.network.route_to(address)
+    if route.type != UNICAST:
+        return None
+    if node == view.node_name:
+        if route.gateway or route.network.endswith("/0"):
+            return Cause(POD_ROUTE, "the route to some pods of the node itself leads to a gateway", outcome=UNKNOWN)
+        return None
+    route = view.network.peers.route_of_pods(address)
+    if route.network.endswith("/0"):
+        if usual.are_specific:
+            return Cause(POD_ROUTE, f"pods of {node} have only the default route, unlike those of other nodes",
+                         outcome=UNKNOWN)
+        return Cause(DEFAULT_ROUTE, "pods of other nodes have only the default route", outcome=WORKS)
+    if view.pod_gateways and any(map(view.network.is_closed_bridge, route.interfaces)):
+        return Cause(ADDRESS_CONFLICT, f"the network {route.network} of the bridge {route.interfaces[0]} hides the "
+                     "route to pods of other nodes", outcome=UNKNOWN)
+    must_lead_to_node = usual.lead_to_nodes or (usual.use_tunnel and _belongs_in_tunnel(view, address))
+    if must_lead_to_node and _leads_to_other_neighbour(view, route, view.cluster.nodes[node].addresses):
+        return Cause(POD_ROUTE, f"the route `{route.network} via {route.gateway}` does not lead to {node}",
+                     outcome=UNKNOWN)
+    return None
 
 
 def _belongs_in_tunnel(view: NodeView, address: int) -> bool:
-    """Return False for a pod in a pool of Calico that routers carry, beside another pool with a tunnel."""
-    pool = view.cni.pool_of(address)
+    """Return False for a pod in a pool that routers carry, beside another pool with a tunnel."""
+    pool = view.network.pool_of(address)
     return pool is None or bool(pool.tunnel)
-
-
-def _is_closed_bridge(routing: Routing, route: Route) -> bool:
-    """Return whether a route ends on a bridge that connects only containers, as those of Docker do."""
-    return not route.gateway and any(routing.is_bridge(name) and all(
-        link.kind == "veth" for link in routing.links.values() if link.master == name) for name in route.interfaces)
 
 
 def _leads_to_other_neighbour(view: NodeView, route: Route, node_addresses: Sequence[str]) -> bool:
@@ -123,4 +130,4 @@ def _leads_to_other_neighbour(view: NodeView, route: Route, node_addresses: Sequ
 
 
 CHECK = Check("routes to pods", [NETWORK], of_family=_of_family, of_hop=_of_hop,
-              replaced_by=[NO_PEER_ROUTE, TUNNEL_MISSING, LINK_DOWN])
+              replaced_by=[NO_PEER_ROUTE, TUNNEL_MISSING, LINK_DOWN, BGP_DOWN, WRONG_NODE_ADDRESS])

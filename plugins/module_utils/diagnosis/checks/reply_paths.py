@@ -22,9 +22,10 @@ from ...trace.model.routing import UNICAST, Routing
 from ...trace.model.values import network_ranges
 from ..cause import UNCERTAIN, UNKNOWN, Cause
 from ..check import Check, Hop
-from ..clients import INTERNET, PRIVATE, Client
+from ..clients import INTERNET, Client
 from ..drops import RP_FILTER, drop_of
 from ..frontends import CLUSTER_IP, NODE_PORT
+from ..masquerading import PRIVATE
 from ..view import Delivery, NodeView
 
 REPLY_PATH = Code(

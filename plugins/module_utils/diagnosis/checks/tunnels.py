@@ -1,30 +1,33 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Checks that the packets of VXLAN and IP in IP, which carry those of pods, can leave and arrive."""
+"""Checks that the outer packets of VXLAN, IP in IP and WireGuard can leave and arrive."""
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
+from functools import partial
 from typing import NamedTuple
 
 from ...finding import Finding
-from ...netfilter.model import IPV6
+from ...messages import first_names
+from ...netfilter.kernel.routes import Route
 from ...node_state.parts.network import NETWORK
-from ...trace.evaluate.connection import Exchange, sender
+from ...trace.evaluate.connection import Exchange
 from ...trace.evaluate.path import NodePath
-from ...trace.model import rules
-from ...trace.model.packets import NEW, Branch, Packets
-from ...trace.model.ranges import ANY, Ranges, contains, interface_names, single, union
+from ...trace.model.packets import ESTABLISHED, Branch, Packets
+from ...trace.model.ranges import Ranges, contains, interface_names, single, union
 from ...trace.model.routing import UNICAST
-from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
+from ...trace.model.rules import DROP, REJECT
+from ...trace.model.values import address_number, network_ranges
 from ..cause import FAILS, UNCERTAIN, UNKNOWN, Cause
 from ..check import Check, Hop
 from ..drops import BLOCKED
 from ..judge import judge
-from ..pod_network.facts import FIREWALL_FAULTS, MOST, Fault, Tunnel
-from ..pod_network.objects import VXLAN
-from ..pod_network.ways import Way, Ways, has_routes, ways_of
+from ..networks.cni import IPIP, TUNNEL_TITLES, WIREGUARD
+from ..pod_network.facts import FIREWALL_FAULTS, MOST, POD_NETWORK_RISK, Fault, Tunnel
+from ..pod_network.network import PodNetwork, has_routes
+from ..pod_network.peer_route import PeerRoute
 from ..policies.denial import NETWORK_POLICY
 from ..summary import Fact
 from ..view import NodeView
@@ -37,107 +40,140 @@ class _Channel(NamedTuple):
     """What the outer packets between this node and several peers have in common."""
 
     tunnel: Tunnel
-    own_address: Ranges
+    #: As they leave, without a destination.
+    packets: Packets
     uplink: str
     #: False if the outer addresses are unknown, and those of the Nodes may be in another network.
     is_sure: bool
 
 
 def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
-    own, faults = ways_of(view), []
-    for cause, ways, is_all in _stopped(own, own.to_all_peers, with_partial=False):
+    network, faults = view.network, []
+    for cause, routes, is_all in _stopped(network, network.peers.all, with_partial=False):
         # The rules learn of a new node a moment after the routes do.
-        ways = [way for way in ways if way.endpoints or is_all]
-        peers = sorted({way.peer for way in ways})
+        peers = sorted({to_peer.peer for to_peer in routes if to_peer.endpoints or is_all})
         if not peers:
             continue
-        if not is_all:
-            more = f" and {len(peers) - _NAMED} more" if len(peers) > _NAMED else ""
-            cause = cause._replace(text=f"between this node and {', '.join(peers[:_NAMED])}{more}, {cause.text}")
-        yield cause.finding(own.services_at([*(address for way in ways for address in way.endpoints),
-                                             *(own.local_endpoints if is_all else ())]))
+        endpoints = [address for to_peer in routes for address in to_peer.endpoints]
+        if is_all:
+            peers, endpoints = [""], [*endpoints, *network.local_endpoints]
+        else:
+            cause = cause._replace(text=f"between this node and {first_names(peers, _NAMED)}, {cause.text}")
+        yield cause.finding(network.services_at(endpoints))
         if cause.outcome == FAILS:
-            faults += [Fault(peer, cause.code.name, cause.evidence) for peer in ([""] if is_all else peers)]
+            faults += [Fault(peer, cause.code.name, cause.evidence) for peer in peers]
     yield Fact(FIREWALL_FAULTS, faults[:MOST])
 
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:
-    own = ways_of(hop.view)
-    ways = {in_reply: way for way, in_reply in own.of_hop(hop)}
+    network, routes = hop.view.network, list(hop.view.network.peers.of_hop(hop))
     # The request can arrive in a tunnel although the reply takes another way.
-    if hop.sender and hop.sender.link and not (True in ways and ways[True].tunnel):
-        arriving = [way for way in own.to_all_peers if way.peer == hop.sender.node and way.tunnel
-                    and way.tunnel.kind == hop.sender.link.kind]
-        yield from (cause for cause, _ways, _is_all in _stopped(own, arriving[:1], [False]))
-    yield from (cause for cause, _ways, _is_all in _stopped(own, ways.values()))
+    if hop.sender and hop.sender.link and not any(in_reply and to_peer.tunnel for to_peer, in_reply in routes):
+        arriving = [to_peer for to_peer in network.peers.all if to_peer.peer == hop.sender.node and to_peer.tunnel
+                    and network.links[to_peer.link].kind == hop.sender.link.kind]
+        yield from (cause for cause, _routes, _is_all in _stopped(network, arriving[:1], [False]))
+    yield from (cause for cause, _routes, _is_all in _stopped(network, (to_peer for to_peer, _in_reply in routes)))
 
 
-def _stopped(own: Ways, ways: Iterable[Way], directions: Sequence[bool] = (False, True),
-             with_partial: bool = True) -> Iterator[tuple[Cause, list[Way], bool]]:
-    """Yield each cause that stops outer packets on this node, its ways, and whether these are all of their tunnel.
+def _stopped(network: PodNetwork, routes: Iterable[PeerRoute], directions: Sequence[bool] = (False, True),
+             with_partial: bool = True) -> Iterator[tuple[Cause, list[PeerRoute], bool]]:
+    """Yield each cause that stops outer packets on this node, its routes, and whether these lead to all peers.
 
     ``directions``: True for outgoing packets. ``with_partial``: also yield what stops only some packets of a peer.
     """
-    channels = _channels(own, ways)
+    channels = _channels(network, routes)
+    all_peers = {to.peer for by_address in channels.values() for to_peers in by_address.values() for to in to_peers}
     for channel, by_address in channels.items():
-        tunnel, peers = channel.tunnel, union(map(single, by_address))
-        protocol, title = ("udp", f"VXLAN, UDP port {tunnel.port}") if tunnel.kind == VXLAN else ("ipip", "IP in IP")
-        for outgoing in directions:
-            source, destination = (channel.own_address, peers) if outgoing else (peers, channel.own_address)
-            packets = Packets(source, destination, single(protocol_number(protocol)), CLIENT_PORTS, single(tunnel.port),
-                              in_interface=ANY if outgoing else interface_names(channel.uplink), state=NEW)
-            # Each direction of a tunnel is a flow of its own, without replies.
-            ends = NodePath(own.view.rules, False).follow(Branch(packets, steps=()), outgoing)
-            passing = union(_peers_in(end.branch, outgoing) for end in ends
-                            if end.verdict not in (rules.DROP, rules.REJECT))
-            causes: dict[Cause, list[Way]] = {}
-            known: set[int] = set()
-            for end in ends:
-                cause, stopped = judge(Exchange(end), view=own.view), _peers_in(end.branch, outgoing)
-                if cause is None:
-                    continue
-                # No policy is meant to stop the packets of all pods.
-                cause = cause._replace(code=BLOCKED if cause.code == NETWORK_POLICY else cause.code,
-                                       text=f"in the tunnel {tunnel.name} ({title}), {cause.text}")
-                for address in (address for address in by_address.keys() - known if contains(stopped, address)):
-                    if contains(passing, address) and not with_partial:
-                        continue
-                    is_certain = channel.is_sure and not contains(passing, address)
-                    known.add(address)
-                    causes.setdefault(cause if is_certain else cause._replace(code=UNCERTAIN, outcome=UNKNOWN),
-                                      []).extend(by_address[address])
-            for cause, of_cause in causes.items():
-                yield cause, of_cause, len(channels) == 1 and len(of_cause) == sum(map(len, by_address.values()))
+        for is_outgoing in directions:
+            causes: dict[Cause, list[PeerRoute]] = {}
+            for address, cause, is_partial in _drops(network, channel, by_address, is_outgoing):
+                if is_partial or not channel.is_sure:
+                    cause = cause._replace(code=UNCERTAIN, outcome=UNKNOWN)
+                if with_partial or not is_partial:
+                    causes.setdefault(cause, []).extend(by_address[address])
+            for cause, to_peers in causes.items():
+                yield cause, to_peers, {to_peer.peer for to_peer in to_peers} == all_peers
 
 
-def _peers_in(branch: Branch, outgoing: bool) -> Ranges:
+def _drops(network: PodNetwork, channel: _Channel, addresses: Collection[int],
+           is_outgoing: bool) -> Iterator[tuple[int, Cause, bool]]:
+    """Yield each outer address whose packets are stopped, the first cause, and whether some pass all the same."""
+    tunnel, path = channel.tunnel, NodePath(network.view.rules, False)
+    packets = channel.packets._replace(destination=union(map(single, addresses)))
+    if not is_outgoing:
+        packets = _arriving(packets, channel)
+    mark = network.peers.tunnels.mark_of(tunnel) if is_outgoing else 0
+    ends = list(path.follow(Branch(packets, mark=mark, steps=()), is_outgoing))
+    passing = union(_peers_in(end.branch, is_outgoing) for end in ends if end.verdict not in (DROP, REJECT))
+    # Both directions of WireGuard are one flow, so it passes a stateful firewall if this node sends first.
+    as_replies: Ranges = ()
+    if tunnel.kind == WIREGUARD:
+        replies = path.follow(Branch(packets._replace(state=ESTABLISHED), mark=mark, steps=()), is_outgoing)
+        as_replies = union(_peers_in(end.branch, is_outgoing) for end in replies if end.verdict not in (DROP, REJECT))
+    remaining = set(addresses)
+    for end in ends:
+        cause = judge(Exchange(end), view=network.view)
+        if cause is None:
+            continue
+        cause = _in_tunnel(cause, tunnel, packets.destination_port[0])
+        for address in sorted(filter(partial(contains, _peers_in(end.branch, is_outgoing)), remaining)):
+            remaining.remove(address)
+            risk = cause._replace(code=POD_NETWORK_RISK, outcome=UNKNOWN, fix=cause.fix or cause.code.fix)
+            yield address, risk if contains(as_replies, address) else cause, contains(passing, address)
+
+
+def _arriving(leaving: Packets, channel: _Channel) -> Packets:
+    packets = leaving._replace(source=leaving.destination, destination=leaving.source,
+                               in_interface=interface_names(channel.uplink))
+    if channel.tunnel.kind == WIREGUARD:
+        return packets._replace(source_port=leaving.destination_port, destination_port=leaving.source_port)
+    # Each direction of the other tunnels is a flow of its own, without replies.
+    return packets
+
+
+def _in_tunnel(cause: Cause, tunnel: Tunnel, port: int) -> Cause:
+    title = TUNNEL_TITLES[tunnel.kind] + ("" if tunnel.kind == IPIP else f", UDP port {port}")
+    # No policy is meant to stop the packets of all pods.
+    return cause._replace(code=BLOCKED if cause.code == NETWORK_POLICY else cause.code,
+                          text=f"in the tunnel {tunnel.name} ({title}), {cause.text}")
+
+
+def _peers_in(branch: Branch, is_outgoing: bool) -> Ranges:
     """Return the addresses that the peers had in packets before any translation."""
-    if outgoing:
+    if is_outgoing:
         return (branch.original and branch.original[0]) or branch.packets.destination
     return branch.with_original_source().packets.source
 
 
-def _channels(own: Ways, ways: Iterable[Way]) -> dict[_Channel, dict[int, list[Way]]]:
-    """Return the ways through tunnels by the outer address of their peer."""
-    view = own.view
-    channels: dict[_Channel, dict[int, list[Way]]] = {}
-    sources: dict[object, Ranges] = {}
-    for way in ways:
-        if way.tunnel is None or (way.cause and way.outer):
+def _channels(network: PodNetwork, routes: Iterable[PeerRoute]) -> dict[_Channel, dict[int, list[PeerRoute]]]:
+    """Return the routes through tunnels by the outer address of their peer."""
+    view = network.view
+    channels: dict[_Channel, dict[int, list[PeerRoute]]] = {}
+    for to_peer in (layer for route in routes for layer in route.layers):
+        if to_peer.tunnel is None or (to_peer.cause and to_peer.outer):
             continue
-        link, chosen = own.links[way.link], own.chosen_address(way.peer)
-        outer = way.outer or chosen or view.cluster.nodes[way.peer].node_ips.get(view.family, "")
-        route = own.outer_route(way._replace(outer=outer))
-        if route is None or route.type != UNICAST or not route.interfaces or (
-                link.local and (":" in link.local) != (view.family == IPV6)):
+        if to_peer.tunnel.kind == WIREGUARD and not to_peer.outer:
             continue
-        key = way.link, route
-        if key not in sources:
-            sources[key] = network_ranges(link.local) if link.local else sender(view.rules, network_ranges(outer))
-        is_sure = bool(way.outer or chosen or own.has_one_uplink) and len(route.interfaces) == 1
-        channel = _Channel(way.tunnel._replace(mac=""), sources[key], route.interfaces[0], is_sure)
-        channels.setdefault(channel, {}).setdefault(address_number(outer), []).append(way)
+        known = to_peer.outer or network.published(to_peer.peer).address
+        outer = known or view.cluster.nodes[to_peer.peer].node_ips.get(view.family, "")
+        route = _outer_route(network, to_peer._replace(outer=outer))
+        if route is None:
+            continue
+        packets = network.peers.tunnels.outer_packets(to_peer.tunnel, network_ranges(outer))
+        is_sure = bool(known or network.has_one_uplink) and len(route.interfaces) == 1
+        channel = _Channel(to_peer.tunnel._replace(mac="", key=""), packets._replace(destination=()),
+                           route.interfaces[0], is_sure)
+        channels.setdefault(channel, {}).setdefault(address_number(outer), []).append(to_peer)
     return channels
+
+
+def _outer_route(network: PodNetwork, to_peer: PeerRoute) -> Route | None:
+    """Return the route of outer packets, if they are in this family and leave the node."""
+    local = network.links[to_peer.link].local
+    if local and not network.view.addresses([local]):
+        return None
+    route = to_peer.carrier.route if to_peer.carrier else network.peers.tunnels.outer_route(to_peer)
+    return route if route and route.type == UNICAST and route.interfaces else None
 
 
 CHECK = Check("tunnels", [NETWORK], of_family=_of_family, of_hop=_of_hop, applies=has_routes, needs_services=False)

@@ -16,7 +16,7 @@ class Antrea(Cni):
     links = ("antrea-gw0",)
     agents = ("antrea-agent",)
     masquerading_chains = ("ANTREA-",)
-    hidden_in = "flows of Open vSwitch"
+    hidden_in = "OpenFlow rules"
 
 
 ENGINE = PolicyEngine(Antrea.title, chains=("ANTREA-POL",))

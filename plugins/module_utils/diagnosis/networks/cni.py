@@ -5,12 +5,196 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection, Mapping, Sequence
+from enum import IntEnum
+from functools import cached_property
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+from ...netfilter.rules.addresses import parse_address
+from ...trace.model.packets import Branch
+from ...trace.model.ranges import Ranges
+from ..cause import Cause
+
+if TYPE_CHECKING:
+    from ..pod_network.network import PodNetwork
+
+#: Kinds of links that carry the packets of pods in others.
+VXLAN, IPIP, WIREGUARD = "vxlan", "ipip", "wireguard"
+TUNNEL_TITLES = {VXLAN: "VXLAN", IPIP: "IP in IP", WIREGUARD: "WireGuard"}
+
+
+class CniSign(IntEnum):
+    """What suggests that a CNI connects a node. Clusters have leftovers of earlier CNIs, so the strongest decides."""
+
+    NONE = 0
+    POOL = 1
+    ANNOTATION = 2
+    #: It has given networks to nodes, or is configured to use tunnels.
+    NETWORK = 3
+    LINK = 4
+
+
+class PodPool(NamedTuple):
+    """A network from which a CNI assigns addresses."""
+
+    name: str
+    network: str
+    addresses: Ranges
+    nat_outgoing: bool
+    #: ``VXLAN`` or ``IPIP``; empty if the pool has no tunnel, or if the snapshot is too old to tell.
+    tunnel: str
+    #: The tunnel is used only for nodes in other subnets.
+    is_cross_subnet: bool
+    #: The prefix length of its blocks.
+    block_size: int
+    is_disabled: bool
+    is_for_pods: bool
+    is_announced: bool
+
+
+class Published(NamedTuple):
+    """What a CNI has written into a Node. A missing or invalid field is empty."""
+
+    #: The address at which other nodes reach it.
+    address: str = ""
+    #: Those of its VXLAN device.
+    vni: int = 0
+    mac: str = ""
+
+
+class ExpectedRoute(NamedTuple):
+    """A route to pods that the CNI must give a node."""
+
+    #: Kind and name of the device. Empty if the route need not use one.
+    kind: str = ""
+    device: str = ""
+    by_bgp: bool = False
+    #: False if the gateway could know these pods, too.
+    is_certain: bool = True
+
+
+class BgpSetup(NamedTuple):
+    """How a node exchanges the routes to pods."""
+
+    #: The Node of each neighbour by its address; empty for a router.
+    neighbours: Mapping[str, str]
+    port: int
+    #: The title of the program.
+    daemon: str
+    #: The node lacks a route that the program always adds.
+    lacks_own_route: bool
+    #: Whether the objects name all neighbours. Otherwise, some follow from the CNI's defaults.
+    is_certain: bool
+
 
 class Cni:
-    """A CNI about which nothing is known."""
+    """A CNI in one address family. This base class is the one about which nothing is known."""
 
     title = "the CNI"
+    #: Links that only this CNI creates.
     links: tuple[str, ...] = ()
+    #: What the names of the links to its pods begin with, if no other program uses that.
+    pod_links: tuple[str, ...] = ()
+    #: The processes of which each node needs one, and those of its routing daemon.
     agents: tuple[str, ...] = ()
+    routing_daemons: tuple[str, ...] = ()
+    #: The beginnings of the chains that masquerade pods, if it writes them alike on all nodes.
     masquerading_chains: tuple[str, ...] = ()
+    #: What handles the packets of its pods where no trace sees them, such as ``eBPF programs``.
     hidden_in = ""
+    #: Set if only its network policies are hidden.
+    hides_policies = False
+    #: The setting that selects the address of a node.
+    address_setting = ""
+    #: Whether the published address can be that of a NAT gateway.
+    allows_nat = True
+
+    def __init__(self, objects: Sequence[Any], family: str) -> None:
+        self.objects, self.family = objects, family
+
+    @classmethod
+    def is_on_node(cls, interfaces: Collection[str]) -> bool:
+        """Return whether a node has one of its links."""
+        return any(name in cls.links or name.startswith(cls.pod_links) for name in interfaces)
+
+    def sign(self, node: str, interfaces: Collection[str]) -> CniSign:
+        """Return what suggests that this CNI connects a node to the others."""
+        return CniSign.LINK if any(name in interfaces for name in self.links) else CniSign.NONE
+
+    @property
+    def pools(self) -> Sequence[PodPool]:
+        """Its pools, if it has objects for them."""
+        return ()
+
+    @property
+    def blocks(self) -> Mapping[str, Sequence[str]] | None:
+        """The networks of each Node's pods; None if these are the pod CIDRs."""
+        return None
+
+    def published(self, node: str) -> Published:
+        """Return what it has written into a Node."""
+        return Published()
+
+    def has_started(self, node: str) -> bool:
+        """Return whether a Node shows that the CNI has created its devices there."""
+        return False
+
+    def usual_mac(self, node: str) -> str:
+        """Return the MAC address that a node's tunnel has by default; empty if it is random."""
+        return ""
+
+    def uses_node_addresses(self, network: PodNetwork) -> bool:
+        """Return whether the pod network certainly depends on the published addresses."""
+        return False
+
+    def expected_route(self, network: PodNetwork, peer: str, address: int) -> ExpectedRoute | None:
+        """Return the route that a node must have to a pod of a peer; None if it may leave that to its gateway."""
+        return None
+
+    def bgp(self, network: PodNetwork) -> BgpSetup | None:
+        """Return the node's BGP sessions; None if nothing shows that routes to pods depend on BGP."""
+        return None
+
+    def gateway_cause(self, network: PodNetwork, link: str) -> Cause | None:
+        """Return why the pod behind a link of its own cannot reach its gateway."""
+        return None
+
+    def source_cause(self, network: PodNetwork, branch: Branch, outcome: str) -> Cause | None:
+        """Return what this CNI says about the source with which a pod's request leaves the cluster.
+
+        ``outcome``: what it means for the connection if the pod keeps its address.
+        """
+        return None
+
+    def foreign_pod_cause(self, network: PodNetwork, title: str, address: int) -> Cause | None:
+        """Return a cause if a pod of another node has an address for which this CNI gives no routes."""
+        return None
+
+    def of_kind(self, kind: str) -> dict[str, Mapping[str, Any]]:
+        """Return the objects of a kind by name."""
+        return {str(field_of(item, "metadata").get("name")): item for item in self.objects if item.get("kind") == kind}
+
+    @cached_property
+    def nodes(self) -> dict[str, Mapping[str, Any]]:
+        """The Nodes by name."""
+        return self.of_kind("Node")
+
+    def annotation(self, node: str, key: str) -> str:
+        """Return an annotation of a Node; empty if it has none."""
+        return str(field_of(self.nodes.get(node, {}), "metadata", "annotations").get(key, ""))
+
+
+def field_of(item: Mapping[str, Any], *keys: str) -> Mapping[str, Any]:
+    """Return a nested mapping of an object; an empty one if it is missing or invalid."""
+    for key in keys:
+        value = item.get(key)
+        item = value if isinstance(value, dict) else {}
+    return item
+
+
+def canonical_address(text: str) -> str:
+    """Return an address as the kernel writes it; empty if it is invalid."""
+    try:
+        return parse_address(text).text if text else ""
+    except ValueError:
+        return ""

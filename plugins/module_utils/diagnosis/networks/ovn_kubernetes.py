@@ -14,4 +14,4 @@ class OvnKubernetes(Cni):
     title = "OVN-Kubernetes"
     links = ("ovn-k8s-mp0",)
     agents = ("ovn-controller",)
-    hidden_in = "flows of Open vSwitch"
+    hidden_in = "OpenFlow rules"

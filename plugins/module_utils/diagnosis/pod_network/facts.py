@@ -19,11 +19,20 @@ TUNNEL_ENTRY = Code(
     "tunnel-entry", BROKEN, "the neighbour or the FDB entry for another node's end of the tunnel is missing or wrong",
     "Restart the CNI's pod on this node, so that it writes its entries again")
 TUNNEL_MISMATCH = Code(
-    "tunnel-mismatch", BROKEN, "the VNI, port or MAC address of the tunnel is not the one that other nodes send to",
+    "tunnel-mismatch", BROKEN, "the VNI, port, MAC address or key of the tunnel is not the one that other nodes use",
     "Give the CNI the same settings on all nodes. Then delete the device, and restart the CNI's pod on this node")
 WRONG_NODE_ADDRESS = Code(
     "wrong-node-address", BROKEN, "the CNI uses an address for a node at which other nodes cannot reach it",
-    "Tell the CNI which interface to use (Calico: IP_AUTODETECTION_METHOD, flannel: --iface), and restart its pod")
+    "Tell the CNI which interface to use, and restart its pod")
+ALLOWED_IPS = Code(
+    "allowed-ips", BROKEN, "WireGuard drops packets whose destination or source is not in the allowed IPs of the peer",
+    "Add the network to the allowed IPs of that node's peer (wg set). If the CNI manages the link, restart its pod")
+BGP_DOWN = Code(
+    "bgp-down", BROKEN, "the node's BGP daemon does not run, or cannot reach its neighbours, so routes to pods are "
+    "missing", "Read the log of the CNI's pod on this node, and check both ends of its BGP sessions")
+BGP_AT_RISK = Code("bgp-at-risk", WARNING, "a BGP session is down, but no route is known to be missing", BGP_DOWN.fix)
+POD_GATEWAY = Code("pod-gateway", BROKEN, "the node does not answer when a pod asks for its gateway",
+                   "Restart the CNI's pod on this node")
 POD_NETWORK_RISK = Code(
     "pod-network-risk", WARNING,
     "a link, tunnel or address of the pod network looks wrong, but an outage is not certain",
@@ -32,6 +41,8 @@ POD_NETWORK_RISK = Code(
 #: The topics of a summary. Each has the type with the same name; ``FAULTS`` have a list of ``Fault``.
 TUNNEL_ENDS, SIZES = "tunnel ends", "sizes"
 PEER_FAULTS, LINK_FAULTS, FIREWALL_FAULTS = FAULTS = ("peer faults", "link faults", "firewall faults")
+#: Also a list of ``Fault``: why peers cannot learn the routes to this node's pods.
+BGP_FAULTS = "bgp faults"
 #: The most entries that a list in a summary has.
 MOST = 16
 
@@ -59,6 +70,8 @@ class Tunnel(NamedTuple):
     is_published: bool | None = None
     #: It may take packets with any VNI and MAC address.
     takes_any: bool = False
+    #: The public key of WireGuard.
+    key: str = ""
 
 
 class Entry(NamedTuple):
@@ -105,6 +118,8 @@ class Exit(NamedTuple):
     uplink_mtu: int
     #: The network that the node shares with these nodes. Empty if a router is between them.
     segment: str
+    #: The largest packet that the uplink takes, if that is more than it sends. A VLAN takes what its parent does.
+    accepted_mtu: int = 0
 
 
 class Sizes(NamedTuple):

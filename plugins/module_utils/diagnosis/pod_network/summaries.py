@@ -1,115 +1,131 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Reduces the ways of a node to the few facts that other nodes are compared with."""
+"""Reduces the routes of a node to the few facts that other nodes are compared with."""
 
 from __future__ import annotations
 
-import hashlib
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Sequence
 
-from ...netfilter.kernel.routes import Link
 from ...netfilter.model import IPV6
+from ...node_state.parts.wireguard import WIREGUARD_DEVICES
 from ...trace.evaluate.connection import Exchange, sender
 from ...trace.evaluate.path import NodePath
 from ...trace.model.packets import RELATED, Branch, Packets
-from ...trace.model.ranges import ANY, contains, intersect, single
+from ...trace.model.ranges import ANY, intersect, single
 from ...trace.model.routing import UNICAST
-from ...trace.model.values import address_number, protocol_number
+from ...trace.model.values import address_number, network_ranges, protocol_number
 from ..cause import FAILS
 from ..clients import PODS, find_clients
 from ..drops import BLOCKED
 from ..judge import judge
+from ..networks.cni import IPIP, VXLAN, WIREGUARD
 from ..view import NodeView
 from .facts import MOST, Entry, Exit, Sizes, Tunnel, TunnelEnds
-from .objects import IPIP, VXLAN
-from .ways import Way, Ways
+from .network import PodNetwork
+from .peer_route import PeerRoute
 
 #: So many other nodes tell what they take a node's tunnel to be, even if that agrees with the objects.
 _WITNESSES = 3
 #: The bytes that a tunnel adds with an outer IPv4 header. That of IPv6 has 20 more.
-_OVERHEAD = {VXLAN: 50, IPIP: 20}
+_OVERHEAD = {VXLAN: 50, IPIP: 20, WIREGUARD: 60}
 
 
-def tunnel_ends(own: Ways, ways: Sequence[Way]) -> TunnelEnds:
-    """Return the tunnels of a node, with a sample of these ways."""
-    view, name = own.view, own.view.node_name
-    used = {way.link for way in ways}
-    tunnels = [_tunnel(own, device, link) for device, link in own.links.items()
-               if link.kind in _OVERHEAD and link.up is not False]
-    # Each node begins with the one after it, so all are in some sample.
-    entries = sorted({_entry(own, way, way.tunnel) for way in ways if way.tunnel and not way.cause},
-                     key=lambda entry: (entry.peer < name, entry.peer, entry.tunnel[:5], entry.outer))
-    unusual = [entry for entry in entries[_WITNESSES:] if _is_unusual(own, entry)]
-    addresses = {text.partition("/")[0] for device, link in own.links.items() if device != "kube-ipvs0"
+def tunnel_ends(network: PodNetwork, routes: Sequence[PeerRoute]) -> TunnelEnds:
+    """Return the tunnels of a node, with a sample of these routes."""
+    used = {layer.link for to_peer in routes for layer in to_peer.layers}
+    tunnels = [_tunnel(network, name) for name, link in network.links.items()
+               if network.kind_of(name) in _OVERHEAD and link.up is not False]
+    tunnels.sort(key=lambda tunnel: (tunnel.name not in used, tunnel.name))
+    networks = [text for text in network.networks_of(network.node) if intersect(network_ranges(text), network.pods)]
+    services = network.services_at(network.local_endpoints)
+    return TunnelEnds(tunnels[:MOST], _sample(network, routes), _addresses(network) if tunnels else [],
+                      network.published(network.node).address, bool(network.pods), networks[:MOST], services[:MOST],
+                      len(services), _has_peer_routes(network, routes))
+
+
+def _addresses(network: PodNetwork) -> list[str]:
+    addresses = {text.partition("/")[0] for name, link in network.links.items() if name != "kube-ipvs0"
                  for text in link.addresses if not text.startswith(("fe80:", "127.", "::1/"))}
-    addresses.update(view.cluster.nodes[name].addresses if name in view.cluster.nodes else ())
-    services = own.services_at(own.local_endpoints)
-    routed = [way for way in ways if way.route.type == UNICAST and way.endpoints]
-    return TunnelEnds(
-        sorted(tunnels, key=lambda tunnel: (tunnel.name not in used, tunnel.name))[:MOST],
-        [*entries[:_WITNESSES], *unusual][:MOST], sorted(addresses) if tunnels and len(addresses) <= MOST else [],
-        own.chosen_address(name), bool(own.pods),
-        [text for text in own.networks_of(name) if intersect(view.addresses([text]), own.pods)][:MOST],
-        services[:MOST], len(services), bool(view.pod_gateways) or not all(map(own.is_left_to_gateway, routed))
-        if routed else None)
+    if node := network.view.cluster.nodes.get(network.node):
+        addresses.update(node.addresses)
+    return sorted(addresses) if len(addresses) <= MOST else []
 
 
-def _tunnel(own: Ways, name: str, link: Link) -> Tunnel:
-    if link.kind == IPIP:
-        return Tunnel(name, IPIP)
-    is_flannel = own.uses_flannel and own.published.mac and link.vni == own.published.vni and (
-        (":" in link.local) == (own.view.family == IPV6))
-    return Tunnel(name, VXLAN, link.vni or 0, link.port, link.mac,
-                  link.mac == own.published.mac if is_flannel else None, bool(link.external or link.master))
+def _has_peer_routes(network: PodNetwork, routes: Sequence[PeerRoute]) -> bool | None:
+    to_endpoints = [to_peer.route for to_peer in routes if to_peer.route.type == UNICAST and to_peer.endpoints]
+    if not to_endpoints:
+        return None
+    return bool(network.view.pod_gateways) or not all(map(network.peers.is_missing, to_endpoints))
 
 
-def _entry(own: Ways, way: Way, tunnel: Tunnel) -> Entry:
-    peer = way.receiver or way.peer
-    pairs = ((way.outer, own.chosen_address(peer)), (tunnel.mac, own.node(peer).mac if own.uses_flannel else ""))
+def _tunnel(network: PodNetwork, name: str) -> Tunnel:
+    link, kind, published = network.links[name], network.kind_of(name), network.published(network.node)
+    if kind == WIREGUARD and (device := network.view.state.read(WIREGUARD_DEVICES).get(name)):
+        return Tunnel(name, kind, port=device.port, key=device.key)
+    if kind != VXLAN:
+        return Tunnel(name, kind)
+    is_of_cni = published.mac and link.vni == published.vni and (":" in link.local) == (network.view.family == IPV6)
+    return Tunnel(name, VXLAN, link.vni or 0, link.port, link.mac, link.mac == published.mac if is_of_cni else None,
+                  bool(link.external or link.master))
+
+
+def _sample(network: PodNetwork, routes: Sequence[PeerRoute]) -> list[Entry]:
+    entries = {entry for to_peer in routes for layer in to_peer.layers if (entry := _entry(network, layer))}
+    # Each node begins with the one after it, so all are in some sample.
+    ordered = sorted(entries, key=lambda entry: (entry.peer < network.node, entry.peer, str(entry)))
+    return [*ordered[:_WITNESSES], *(entry for entry in ordered[_WITNESSES:] if _is_unusual(network, entry))][:MOST]
+
+
+def _entry(network: PodNetwork, to_peer: PeerRoute) -> Entry | None:
+    tunnel = to_peer.tunnel
+    if tunnel is None or to_peer.cause:
+        return None
+    if tunnel.kind == WIREGUARD:
+        return Entry(to_peer.receiver, tunnel, to_peer.outer) if to_peer.receiver else None
+    peer = to_peer.receiver or to_peer.peer
+    pairs = ((to_peer.outer, network.published(peer).address), (tunnel.mac, network.published(peer).mac))
     matches = [used == published for used, published in pairs if used and published]
-    return Entry(peer, tunnel, way.outer, all(matches) if matches else None)
+    return Entry(peer, tunnel, to_peer.outer, all(matches) if matches else None)
 
 
-def _is_unusual(own: Ways, entry: Entry) -> bool:
+def _is_unusual(network: PodNetwork, entry: Entry) -> bool:
     if entry.is_published is False:
         return True
-    if not own.uses_calico or not entry.tunnel.mac:
-        return False
-    # Unless a Node names another one, Calico derives the MAC address from its name.
-    digest = hashlib.sha1((entry.peer + ("-v6" if own.view.family == IPV6 else "")).encode(), usedforsecurity=False)
-    return entry.tunnel.mac.replace(":", "") != "66" + digest.hexdigest()[:10]
+    return bool(entry.tunnel.mac) and network.cni.usual_mac(entry.peer) not in ("", entry.tunnel.mac)
 
 
-def sizes(own: Ways, ways: Iterable[Way]) -> Sizes | None:
-    """Return the MTUs on these ways; None if the node has no pods, or if its CNI sets their MTU in routes."""
-    names = [*own.routed_pods, *(port for ports in own.bridges.values() for port in ports)]
-    pod_mtu = max((own.links[name].mtu for name in names), default=0)
-    if not pod_mtu or own.has_other_cni:
+def sizes(network: PodNetwork, routes: Iterable[PeerRoute]) -> Sizes | None:
+    """Return the MTUs on these routes; None if the node has no pods, or if its CNI may set their MTU in routes."""
+    names = [*network.routed_pods, *(port for ports in network.bridges.values() for port in ports)]
+    pod_mtu = max((network.links[name].mtu for name in names), default=0)
+    if not pod_mtu or network.has_own_routing:
         return None
-    exits = sorted(set(_exits(own, ways)))[:MOST]
-    bridge_mtu, bridge = min(((own.links[name].mtu, name) for name in own.bridges), default=(0, ""))
-    icmp_stop, is_certain = _icmp_stop(own.view) if any(way_out.mtu < pod_mtu for way_out in exits) else ("", False)
-    return Sizes(pod_mtu, exits, *((bridge, bridge_mtu) if 0 < bridge_mtu < pod_mtu else ("", 0)), icmp_stop,
-                 is_certain and not _clamps_segments(own.view))
+    exits = sorted(set(filter(None, (_exit(network, to_peer) for to_peer in routes))))[:MOST]
+    result = Sizes(pod_mtu, exits)
+    bridge_mtu, bridge = min(((network.links[name].mtu, name) for name in network.bridges), default=(0, ""))
+    if 0 < bridge_mtu < pod_mtu:
+        result = result._replace(bridge=bridge, bridge_mtu=bridge_mtu)
+    if any(way_out.mtu < pod_mtu for way_out in exits):
+        icmp_stop, is_certain = _icmp_stop(network.view)
+        result = result._replace(icmp_stop=icmp_stop, is_certain=is_certain and not _clamps_segments(network.view))
+    return result
 
 
-def _exits(own: Ways, ways: Iterable[Way]) -> Iterator[Exit]:
-    for way in ways:
-        link = own.links.get(way.link)
-        if link is None or not link.mtu or way.cause:
-            continue
-        mtu, outer = min(link.mtu, way.route.mtu or link.mtu), own.outer_route(way)
-        if outer and len(outer.interfaces) == 1:
-            uplink = outer.interfaces[0]
-            yield Exit(way.link, mtu, _OVERHEAD[link.kind] + (20 if ":" in way.outer else 0), uplink,
-                       own.links[uplink].mtu, "" if outer.gateway else outer.network)
-        elif not way.tunnel and way.route.gateway and contains(own.view.node_addresses,
-                                                               address_number(way.route.gateway)):
-            to_peer = own.route_to(address_number(way.route.gateway))
-            yield Exit(way.link, mtu, 0, way.link, link.mtu, "" if to_peer.gateway else to_peer.network)
-        else:
-            yield Exit(way.link, mtu, 0, way.link, link.mtu, "")
+def _exit(network: PodNetwork, to_peer: PeerRoute) -> Exit | None:
+    link = network.links.get(to_peer.link)
+    if link is None or not link.mtu or to_peer.cause:
+        return None
+    overhead, uplink, to_node = 0, to_peer.link, None
+    if to_peer.tunnel and to_peer.carrier and to_peer.carrier.link:
+        overhead = _OVERHEAD[to_peer.tunnel.kind] + (20 if ":" in to_peer.outer else 0)
+        uplink, to_node = to_peer.carrier.link, to_peer.carrier.route
+    elif not to_peer.tunnel and intersect(network.view.node_addresses, network.view.addresses([to_peer.route.gateway])):
+        to_node = network.route_to(address_number(to_peer.route.gateway))
+    segment = to_node.network if to_node and not to_node.gateway else ""
+    parent = network.links.get(network.links[uplink].lower) if network.kind_of(uplink) == "vlan" else None
+    return Exit(to_peer.link, min(link.mtu, to_peer.route.mtu or link.mtu), overhead, uplink, network.links[uplink].mtu,
+                segment, parent.mtu if parent else 0)
 
 
 def _icmp_stop(view: NodeView) -> tuple[str, bool]:

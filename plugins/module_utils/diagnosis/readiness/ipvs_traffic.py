@@ -31,9 +31,10 @@ from ..drops import BLOCKED, NO_ROUTE
 from ..frontends import CLUSTER_IP
 from ..ipvs_view import IpvsView
 from ..judge import judge
+from ..networks.all_cnis import pool_networks
 from ..nftables_view import NftablesView
 from ..policies.denial import NETWORK_POLICY
-from ..view import NodeView, pool_networks
+from ..view import NodeView
 from .switch import Switch, SwitchCheck, at, not_checked
 from .traffic import FIREWALL, reply_findings
 

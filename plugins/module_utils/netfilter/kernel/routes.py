@@ -66,6 +66,8 @@ class Link(NamedTuple):
     port_state: str = ""
     #: What else decides about its packets and is not evaluated, such as ``the XDP program``.
     others: Sequence[str] = ()
+    #: Its own sysctl of this name. That of ``all`` also switches proxy ARP on.
+    proxy_arp: bool | None = None
 
     @property
     def is_down(self) -> bool:

@@ -139,7 +139,7 @@ def _link(index: int, flags: int, fields: _Fields, names: Mapping[int, str]) -> 
         carrier=bool(flags & _LOWER_UP), mtu=_number(fields, _MTU), mac=_mac(fields.get(_MAC, b"")),
         lower=names.get(parent, "") if is_here and kind not in PAIRS and parent != index else "",
         peer_index=parent if kind in PAIRS else 0, promiscuous=bool(_number(fields, _PROMISCUITY)),
-        others=("the XDP program",) if _number(_nested(fields, _XDP), 2) else ())
+        others=("the XDP program",) if _number(_nested(fields, _XDP), 2) else (), proxy_arp=any(ipv4[8:12]))
     if _name(info.get(4, b"")) == "bridge":
         port = _nested(info, 5)
         link = link._replace(hairpin=bool(_number(port, 4)), port_state=PORT_STATES[_number(port, 1)])

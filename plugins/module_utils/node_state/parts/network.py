@@ -16,7 +16,7 @@ from .sysctls import read_sysctl
 SYSCTLS = (
     *(f"net.ipv4.conf.all.{name}" for name in LINK_SYSCTLS), "net.ipv6.conf.all.forwarding",
     "net.bridge.bridge-nf-call-iptables", "net.bridge.bridge-nf-call-ip6tables",
-    "net.netfilter.nf_conntrack_count", "net.netfilter.nf_conntrack_max")
+    "net.netfilter.nf_conntrack_count", "net.netfilter.nf_conntrack_max", "net.ipv4.conf.all.proxy_arp")
 
 
 class Network(NamedTuple):

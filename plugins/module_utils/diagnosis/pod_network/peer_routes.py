@@ -1,0 +1,194 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Finds the routes from a node to the pods of its peers, and compares them with those that the CNI must give."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from collections.abc import Iterator, Sequence
+from functools import cached_property
+from typing import TYPE_CHECKING
+
+from ...netfilter.kernel.routes import MAIN_TABLE, Route
+from ...netfilter.model import IPV6
+from ...trace.evaluate.connection import arrival_interface
+from ...trace.evaluate.path import End
+from ...trace.model.packets import NEW, Packets
+from ...trace.model.ranges import Ranges, contains, intersect, only, single, subtract, union
+from ...trace.model.routing import RECEIVED, UNICAST
+from ...trace.model.rules import ACCEPT
+from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
+from ..drops import LINK_DOWN, NO_ROUTE
+from ..networks.cni import IPIP, TUNNEL_TITLES, VXLAN, ExpectedRoute
+from .facts import NO_PEER_ROUTE, TUNNEL_MISSING
+from .peer_route import PeerRoute
+from .tunnel_follower import TunnelFollower
+
+if TYPE_CHECKING:
+    from ..check import Hop
+    from .network import PodNetwork
+
+
+class PeerRoutes:
+    """The routes of one node."""
+
+    def __init__(self, network: PodNetwork) -> None:
+        self._network, self._view = network, network.view
+        self.tunnels = TunnelFollower(network)
+
+    @cached_property
+    def all(self) -> list[PeerRoute]:
+        """One for the endpoints of a peer that have the same route, and one for each network without any."""
+        network = self._network
+        groups: dict[tuple[str, int], list[str]] = {}
+        for address, peer in network.endpoints.items():
+            if peer != network.node:
+                groups.setdefault((peer, bisect_right(network.borders, address_number(address))), []).append(address)
+        routes = [self.to(peer, address_number(addresses[0]), addresses) for (peer, _at), addresses in groups.items()]
+        for peer in self._view.cluster.nodes:
+            # A node that is not ready may not have started its CNI yet, or may be gone.
+            if peer == network.node or network.is_ready(peer) is False:
+                continue
+            for text in network.networks_of(peer):
+                # The first address is often that of the tunnel, which can have a route of its own.
+                last = network_ranges(text)[1] - 1
+                if (peer, bisect_right(network.borders, last)) not in groups:
+                    routes.append(self.to(peer, last))
+        return routes
+
+    def of_hop(self, hop: Hop) -> Iterator[tuple[PeerRoute, bool]]:
+        """Yield the routes of request and reply that lead to other nodes, and whether it is that of the reply."""
+        request = hop.exchange.request
+        if to_peer := self._of_packets(hop.destination_node, request.branch.packets.destination, request):
+            yield to_peer, False
+        if hop.sender is None:
+            return
+        peer = hop.source_node
+        # After masquerading, the source is an address of the sender or of its tunnel.
+        if not peer and intersect(hop.sent.source, union([self._view.pod_networks, self._view.node_addresses])):
+            peer = hop.sender.node
+        if to_peer := self._of_packets(peer, hop.sent.source, next(iter(hop.exchange.later), None)):
+            yield to_peer, True
+
+    def _of_packets(self, peer: str, addresses: Ranges, end: End | None) -> PeerRoute | None:
+        address = only(addresses)
+        if address is None or peer == self._network.node or peer not in self._view.cluster.nodes:
+            return None
+        # The route with which a packet is dropped can be that to its source.
+        route = end.branch.route if end and end.verdict == ACCEPT else None
+        if not contains(self._view.hosts, address):
+            return self.to(peer, address, route=route)
+        # Any route may lead to the node itself, so only a tunnel is left to check.
+        if route and any(self._network.kind_of(name) in TUNNEL_TITLES for name in route.interfaces):
+            return self.tunnels.follow(PeerRoute(peer, address, (), route))
+        return None
+
+    def to(self, peer: str, address: int, endpoints: Sequence[str] = (), route: Route | None = None) -> PeerRoute:
+        """Return the route to an address of a peer's pods. ``route``: the one that a trace has found."""
+        network = self._network
+        to_peer = PeerRoute(peer, address, endpoints, route or self.route_of_pods(address))
+        route = to_peer.route
+        if route.type in RECEIVED or route.others:
+            return to_peer
+        if self.is_missing(route):
+            to_peer = self._unrouted(to_peer)
+            if to_peer.cause:
+                return to_peer
+        names = [name for name in route.interfaces if name in network.links]
+        if route.gateway and names and all(network.links[name].is_down for name in names):
+            return self.link_down(to_peer, names[0], "leads to the pods of other nodes")
+        return self.tunnels.follow(to_peer)
+
+    def is_missing(self, route: Route) -> bool:
+        """Return whether the route that packets for pods get discards them, or is one for other hosts, too."""
+        if route.type != UNICAST:
+            return True
+        if route.gateway and contains(self._view.node_addresses, address_number(route.gateway)):
+            return False
+        if route.network.endswith("/0"):
+            # A routing rule can select a table whose only route leads into a mesh of the nodes.
+            return route.table == MAIN_TABLE or bool(route.gateway)
+        if not route.gateway or any(self._network.kind_of(name) in TUNNEL_TITLES for name in route.interfaces):
+            return False
+        first, end = network_ranges(route.network)
+        return not (contains(self._view.pod_networks, first) and contains(self._view.pod_networks, end - 1))
+
+    def network_of(self, to_peer: PeerRoute) -> str:
+        """Return the network of the pods that a route leads to, or else their address."""
+        view, network = self._view, self._network
+        for text in network.networks_of(to_peer.peer):
+            if contains(network_ranges(text), to_peer.address):
+                return text
+        pool = network.pool_of(to_peer.address)
+        if pool is None or pool not in network.cni.pools:
+            return view.rules.address_text(to_peer.address)
+        bits = (128 if view.family == IPV6 else 32) - pool.block_size
+        return f"{view.rules.address_text(to_peer.address >> bits << bits)}/{pool.block_size}"
+
+    def describe(self, to_peer: PeerRoute) -> str:
+        """Return the words for the end of a route, such as ``the pods of node2 (10.244.2.0/24)``."""
+        if self._network.nodes_with(self._view.rules.address_text(to_peer.address)):
+            return f"{to_peer.peer} ({self.network_of(to_peer)})"
+        return f"the pods of {to_peer.peer} ({self.network_of(to_peer)})"
+
+    def link_down(self, to_peer: PeerRoute, name: str, role: str) -> PeerRoute:
+        """Return a route that ends at a link. ``role`` completes the sentence "It …"."""
+        return to_peer.stopped(LINK_DOWN, f"{self._network.down_text(name)}. It {role}", is_general=True)
+
+    def route_of_pods(self, address: int) -> Route:
+        """Return the route that the node's pods get. Routing rules can give them one that its processes lack."""
+        network = self._network
+        route = network.route_to(address)
+        if not network.routing.has_selectors or not self.is_missing(route):
+            return route
+        pods = network.pods or self._view.addresses(network.networks_of(network.node))
+        for source in subtract(pods, self._view.rules.received)[:1]:
+            packets = Packets(single(source), single(address), single(protocol_number("tcp")), CLIENT_PORTS,
+                              CLIENT_PORTS, in_interface=arrival_interface(self._view.rules, single(source)), state=NEW)
+            for traced in network.traced_routes(packets, False):
+                if traced.table != MAIN_TABLE and not self.is_missing(traced):
+                    return traced
+        return route
+
+    def _unrouted(self, to_peer: PeerRoute) -> PeerRoute:
+        """Return a missing route with its cause; without one if the gateway may be meant to know the pods."""
+        network, route = self._network, to_peer.route
+        if network.has_own_routing:
+            return to_peer
+        if route.type == UNICAST and network.routing.overriding_rule(single(to_peer.address)):
+            # The CNI has done its part. The check of routing rules reports this.
+            return to_peer
+        expected = network.cni.expected_route(network, to_peer.peer, to_peer.address)
+        if expected and expected.device and not self._has_overlay:
+            to_peer = self._without_device(to_peer, expected)
+            if to_peer.cause:
+                return to_peer
+        to_peer = to_peer._replace(awaits_bgp=bool(expected and expected.by_bgp))
+        text = f"there is no route to {self.describe(to_peer)}"
+        if route.type != UNICAST:
+            if route.network:
+                text = f"the route `{route.type} {route.network}` discards the packets for {self.describe(to_peer)}"
+            return to_peer.stopped(NO_ROUTE, text)
+        instead = f"the gateway {route.gateway}" if route.gateway else ", ".join(route.interfaces)
+        text += f", so their packets go to {instead}"
+        if expected:
+            return to_peer.stopped(NO_PEER_ROUTE, text) if expected.is_certain else to_peer.at_risk(text)
+        if self._has_overlay and not network.pool_of(to_peer.address):
+            return to_peer.stopped(NO_PEER_ROUTE, text)
+        return to_peer
+
+    def _without_device(self, to_peer: PeerRoute, expected: ExpectedRoute) -> PeerRoute:
+        link, cni = self._network.links.get(expected.device), self._network.cni.title
+        if link is None:
+            return to_peer.stopped(TUNNEL_MISSING, f"the tunnel {expected.device} does not exist, but {cni} needs it "
+                                   f"to reach the pods of other nodes with {TUNNEL_TITLES[expected.kind]}", True)
+        if link.is_down:
+            return self.link_down(to_peer, expected.device, f"is {cni}'s tunnel to the pods of other nodes")
+        return to_peer
+
+    @cached_property
+    def _has_overlay(self) -> bool:
+        """Whether some pods of other nodes are reached through a tunnel. Then the gateway does not know any."""
+        return any(self._network.kind_of(name) in (VXLAN, IPIP)
+                   for route in self._view.pod_routes if route.gateway for name in route.interfaces)
