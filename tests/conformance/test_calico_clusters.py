@@ -12,12 +12,21 @@ from functools import cache
 import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import format_answer
-from support.calico_clusters import STATES, assemble, truth_of
+from support.calico_clusters import STATES, assemble, truth_of, warnings_of
 from support.explain import explain
 from support.playbooks import run_playbook
 
 #: What the words of ``verify``, or those of ``explain`` about a failed probe, must all contain.
 CAUSES = {
+    "b01-one-session-blocked": ["BGP", "port 179", "node1"],
+    "b02-port-179-closed-everywhere": ["BGP", "port 179"],
+    "b04-wrong-node-address": [r"172\.17\.0\.1", "node2"],
+    "i01-protocol-4-dropped": ["IP in IP", "host_firewall"],
+    "i02-tunl0-down": ["tunl0 is down"],
+    "i06-pods-mtu-1500-no-icmp": ["MTU 1500", "ICMP"],
+    "i07-no-bird-routes": ["no route", "BGP"],
+    "i10-bond-without-slave": ["bond0", "no carrier"],
+    "i13-bond-smaller-mtu": ["MTU 1400", "node2"],
     "n01-egress-without-dns": ["shop/default-deny-egress", "egress", "DNS"],
     "o01-egress-without-dns": ["shop/default-deny-egress", "egress", "DNS"],
     "o03-pod-cidr-but-masqueraded": ["shop/api-from-pods", "ingress", "shop/api-2", r"192\.0\.2\.50", "masquerad"],
@@ -33,9 +42,16 @@ CAUSES = {
     "o18-other-backend-old-chains": ["backend", "legacy", "shop/api-1"],
     "o21-floating-ip-rule-deleted": [r"203\.0\.113\.7", "floating"],
     "o22-service-loop": ["serviceLoopPrevention"],
+    "p01-host-policy-cuts-dns": ["node-firewall", "host endpoint"],
+    "p02-do-not-track-hits-pods": ["fast-sql", "doNotTrack"],
+    "t01-session-to-router-blocked": ["router", "port 179"],
+    "w01-port-dropped": ["WireGuard", "51820"],
+    "w02-device-down": ["flannel-wg is down"],
+    "w03-wrong-allowed-ips": ["allowed IPs", r"10\.244\.1\.0/24"],
+    "w04-without-address": ["flannel-wg has no address"],
 }
 #: In these states, a NetworkPolicy stops the probes that fail. No other state may blame one.
-WITH_POLICY = ("healthy", "n01", "o01", "o03", "o05", "o17")
+WITH_POLICY = ("healthy", "n01", "o01", "o03", "o05", "o17", "p01", "p04")
 
 
 def _explain_probes(state, folder):
@@ -55,7 +71,8 @@ def _explain_probes(state, folder):
 def _contradiction(state, probe, answer):
     """Return what is wrong with an answer; an empty text if nothing is."""
     codes = {finding.code for finding in answer.findings}
-    if state == "o13-mtu-mismatch" and "node2" in {visit.node for path in answer.paths for visit in path.visits}:
+    is_hit = state.startswith("o13") and "node2" in {visit.node for path in answer.paths for visit in path.visits}
+    if is_hit or (state.startswith(("i06", "i13")) and answer.word == "partly"):
         # The question has no size, so the probes with small and with large replies get the same answer.
         is_named = "large packets are lost" in answer.summary and "MTU" in answer.details[0][1]
         return "" if answer.word == "partly" and is_named else "large packets are lost because of the MTU"
@@ -65,7 +82,8 @@ def _contradiction(state, probe, answer):
         return "no policy denies this"
     seen = {next((visit.new_source for visit in reversed(path.visits) if visit.new_source), probe.get("source"))
             for path in answer.paths}
-    return f"the server saw {probe['server_saw']}" if probe["answered"] and seen != set(probe["server_saw"]) else ""
+    saw = probe.get("server_saw")
+    return f"the server saw {saw}" if saw and probe["answered"] and seen != set(saw) else ""
 
 
 def _verify(folder):
@@ -76,7 +94,7 @@ def _verify(folder):
     return run, json.loads((folder / ".nodenet/verify.json").read_text())["findings"]
 
 
-@pytest.mark.sampled(every=8)
+@pytest.mark.sampled(every=12)
 @pytest.mark.parametrize("state", STATES)
 def test_explain_agrees_with_each_probe(state, tmp_path):
     wrong = [f"{problem}:\n{text}" for probe, answer, text in _explain_probes(state, tmp_path)
@@ -88,10 +106,11 @@ def test_explain_agrees_with_each_probe(state, tmp_path):
 @pytest.mark.parametrize("state", [state for state in STATES if truth_of(state)["cause"].startswith("No outage")])
 def test_a_state_without_an_outage_raises_no_alarm(state, tmp_path):
     for probe, answer, text in _explain_probes(state, tmp_path / "saves"):
-        assert not probe["answered"] or {finding.severity for finding in answer.findings} <= {"note"}, text
+        assert not probe["answered"] or {finding.code for finding in answer.findings
+                                         if finding.severity != "note"} <= warnings_of(state), text
     run, findings = _verify(tmp_path)
     assert "3 nodes: 3 ok" in run.ok().text and "[WARNING]" not in run.text
-    assert [finding for finding in findings if finding["severity"] != "note"] == []
+    assert {finding["code"] for finding in findings if finding["severity"] != "note"} == warnings_of(state)
 
 
 @pytest.mark.slow

@@ -6,6 +6,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from contextlib import ExitStack
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -14,6 +16,7 @@ from support.kernel_trace import Tracer
 from support.node import Node, node
 from support.random_rules import INTERFACES
 from support.shims import Shims
+from support.tunnel_cluster import TunnelCluster
 
 
 def pytest_generate_tests(metafunc: pytest.Metafunc) -> None:
@@ -92,3 +95,10 @@ def _agent(one_node: Node, folder: Path) -> Iterator[Agent]:
     one = Agent(one_node, folder)
     yield one
     one.kill_timer()
+
+
+@pytest.fixture
+def start_cluster(tmp_path):
+    """A function that creates a ``TunnelCluster``."""
+    with ExitStack() as stack:
+        yield partial(TunnelCluster, stack, tmp_path)

@@ -181,11 +181,13 @@ def test_a_check_that_fails_or_lacks_a_part_is_named_and_the_others_run(site, mo
     site.run("iptables -P FORWARD ACCEPT; iptables -I FORWARD -p udp -j DROP")
     faulty = Check("luck", of_family=lambda _view: {}["key"], of_hop=lambda _hop: {}["key"])
     monkeypatch.setattr(diagnosis, "CHECKS", (faulty, *diagnosis.CHECKS))
-    assert {code: one.evidence for code, one in site.findings().items()} == {
-        "not-diagnosed": "ipv4: luck could not be checked: KeyError: 'key'",
+    findings = site.findings()
+    assert findings["check-failed"].severity == "error"
+    assert {code: one.evidence.partition(" (test_diagnosis.py, line")[0] for code, one in findings.items()} == {
+        "check-failed": "ipv4: luck could not be checked: KeyError: 'key'",
         "blocked": "requests are dropped by the rule `-p udp -j DROP` in chain FORWARD of table filter"}
     answer = inside(site.node, lambda: site.explain(KernelState(), WEB))
-    assert (answer.word, codes_of(answer, "node-1")) == ("unknown", {"not-diagnosed"})
+    assert (answer.word, codes_of(answer, "node-1")) == ("unknown", {"check-failed"})
 
 
 def test_a_certain_cause_is_not_also_noted_as_uncertain(site):

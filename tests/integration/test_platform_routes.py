@@ -73,8 +73,10 @@ def test_a_working_route_is_ok(start, name):
         assert cluster.connects("client1", address, port)
         alarms, answer = judge(cluster, source, destination)
         assert alarms == {}
-        assert answer.word == "yes", answer.summary
-        assert {finding.severity for finding in answer.findings} <= {"note"}
+        # Cilium's programs can drop what the routes would deliver.
+        word, codes = ("unknown", {"other-proxy"}) if "Cilium" in name else ("yes", set())
+        assert answer.word == word, answer.summary
+        assert {finding.code for finding in answer.findings if finding.severity != "note"} == codes
 
 
 @pytest.mark.parametrize(("name", "damage"), [
@@ -99,4 +101,4 @@ def test_what_cilium_does_in_ebpf_is_no_alarm(start):
     for destination in ("default/web1", "default/web2"):
         alarms, answer = judge(cluster, destination=destination)
         assert alarms == {}
-        assert (answer.word, "the eBPF programs of Cilium" in answer.unchecked) == ("yes", True), answer.unchecked
+        assert answer.word == "unknown" and "Cilium decides with eBPF programs" in answer.details[0][1], answer.details

@@ -6,16 +6,12 @@
 from __future__ import annotations
 
 import json
-import re
-from functools import partial
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.pairs import Predictions
 from support.builders import endpoint, endpoint_slice, kubernetes_node
-from support.explain import explain
 from support.fleet import Fleet
-from support.network_audits import alarms_of, audit_states, captured, states_of
-from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW, tunnel_cluster
+from support.pod_network import Seen, check_healthy, everywhere, object_of
+from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 
 pytestmark = pytest.mark.slow
 
@@ -24,61 +20,6 @@ WEB1, WEB2 = "default/web1:http", "default/web2:http"
 BRIEFLY = 0.1
 FIREWALL = "iptables -A INPUT -m conntrack --ctstate ESTABLISHED -j ACCEPT; iptables -P INPUT DROP"
 FLANNEL_KEY = "flannel.alpha.coreos.com/"
-
-
-class Seen:
-    """What the audit and ``explain`` make of a cluster. ``only``: the nodes that can be read."""
-
-    def __init__(self, cluster, only=None, edit=None):
-        captures = captured({name: host for name, host in cluster.nodes.items() if not only or name in only})
-        if edit:
-            edit(captures)
-        self.items, self.states = cluster.items, states_of(captures)
-        self.report = audit_states(self.items, self.states, cluster.folder)
-        self.alarms, self.predictions = alarms_of(self.report), Predictions(self.report.summaries)
-
-    def explain(self, source="10.244.1.20", destination="default/web2"):
-        return explain(self.items, self.states.get, source, destination)
-
-    def check(self, host, code, pattern, word="no", also=(), **question):
-        """Check that a host has the only alarm, and that the answer names the same cause."""
-        assert self.alarms.keys() == {(host, code), *also}, self.alarms
-        assert re.search(pattern, self.alarms[host, code].evidence), self.alarms
-        answer = self.explain(**question)
-        assert answer.word == word, answer.summary
-        assert any(finding.code == code and re.search(pattern, finding.evidence) for finding in answer.findings), (
-            answer.findings)
-        return self.alarms[host, code]
-
-
-@pytest.fixture
-def start(tmp_path, request):
-    def started(cni=FLANNEL, **options):
-        context = tunnel_cluster(tmp_path, cni, **options)
-        cluster = context.__enter__()
-        request.addfinalizer(partial(context.__exit__, None, None, None))
-        return cluster
-
-    return started
-
-
-def object_of(cluster, kind, name):
-    return next(item for item in cluster.items if (item["kind"], item["metadata"]["name"]) == (kind, name))
-
-
-def everywhere(cluster, script):
-    for name in cluster.nodes:
-        cluster.run(name, script.replace("@", name[-1]))
-
-
-def check_healthy(cluster):
-    assert cluster.connects("client1", "10.96.0.2")
-    assert cluster.downloads("client1", 2)
-    seen = Seen(cluster)
-    assert seen.alarms == {}
-    assert seen.explain().word == "yes", seen.explain().summary
-    assert seen.predictions.is_known("node1", "node2")
-    assert seen.predictions.of("node1", "node2") is None
 
 
 @pytest.mark.parametrize(("options", "script"), [
@@ -92,14 +33,14 @@ def check_healthy(cluster):
     ({"cni": CALICO}, "ip link add cni0 type bridge; ip addr add 10.244.@.1/24 dev cni0;"
                       "ip link add flannel.1 up type vxlan id @ dstport 8472"),
 ])
-def test_a_healthy_cluster_is_quiet(start, options, script):
-    cluster = start(**options)
+def test_a_healthy_cluster_is_quiet(start_cluster, options, script):
+    cluster = start_cluster(**options)
     everywhere(cluster, script)
     check_healthy(cluster)
 
 
-def test_cross_subnet_needs_no_tunnel_in_one_subnet(start):
-    cluster = start(CALICO)
+def test_cross_subnet_needs_no_tunnel_in_one_subnet(start_cluster):
+    cluster = start_cluster(CALICO)
     object_of(cluster, "IPPool", "pods")["spec"]["vxlanMode"] = "CrossSubnet"
     everywhere(cluster, "ip link del vxlan.calico; for m in 1 2 3; do "
                         "[ $m = @ ] || ip route add 10.244.$m.0/26 via 192.0.2.1$m; done")
@@ -109,8 +50,8 @@ def test_cross_subnet_needs_no_tunnel_in_one_subnet(start):
 
 
 @pytest.mark.parametrize("leftover", ["no annotations", "Cilium", "BGP"])
-def test_a_cluster_may_leave_all_pods_to_its_gateway(start, leftover):
-    cluster = start(CALICO if leftover == "BGP" else FLANNEL)
+def test_a_cluster_may_leave_all_pods_to_its_gateway(start_cluster, leftover):
+    cluster = start_cluster(CALICO if leftover == "BGP" else FLANNEL)
     everywhere(cluster, f"ip link del {cluster.tunnel}")
     cluster.run("outside", "sysctl -qw net.ipv4.ip_forward=1; for m in 1 2 3; do "
                            "ip route add 10.244.$m.0/24 via 192.0.2.1$m; done")
@@ -126,8 +67,8 @@ def test_a_cluster_may_leave_all_pods_to_its_gateway(start, leftover):
 
 
 @pytest.mark.parametrize("cni", [FLANNEL, CALICO])
-def test_nodes_that_come_and_go_and_empty_blocks_are_no_alarm(start, cni):
-    cluster = start(cni)
+def test_nodes_that_come_and_go_and_empty_blocks_are_no_alarm(start_cluster, cni):
+    cluster = start_cluster(cni)
     for number, ready in ((4, "True"), (5, "False")):
         joined = kubernetes_node(f"node{number}", ready=ready,
                                  addresses=[{"type": "InternalIP", "address": f"192.0.2.1{number}"}])
@@ -155,8 +96,8 @@ def test_nodes_that_come_and_go_and_empty_blocks_are_no_alarm(start, cni):
      "MAC address 66:00:00:00:00:09"),
     (FLANNEL, "node2", "iptables -A INPUT -s 192.0.2.11 -p udp -j DROP", "blocked", "UDP port 8472.*192.0.2.11"),
 ])
-def test_the_outage_of_one_peer_is_broken(start, cni, host, script, code, pattern):
-    cluster = start(cni)
+def test_the_outage_of_one_peer_is_broken(start_cluster, cni, host, script, code, pattern):
+    cluster = start_cluster(cni)
     cluster.run(host, script)
     assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
     assert cluster.connects("client3", "10.96.0.2")
@@ -179,8 +120,8 @@ def test_the_outage_of_one_peer_is_broken(start, cni, host, script, code, patter
      "ip route add default via 192.0.2.254", "wrong-node-address", "sends from 192.0.2.12"),
     (CALICO, FIREWALL, "blocked", "vxlan.calico .VXLAN, UDP port 4789"),
 ])
-def test_a_node_that_reaches_no_peer_is_the_only_broken_one(start, cni, script, code, pattern):
-    cluster = start(cni)
+def test_a_node_that_reaches_no_peer_is_the_only_broken_one(start_cluster, cni, script, code, pattern):
+    cluster = start_cluster(cni)
     cluster.run("node2", script)
     assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
     seen = Seen(cluster)
@@ -190,19 +131,20 @@ def test_a_node_that_reaches_no_peer_is_the_only_broken_one(start, cni, script, 
 
 
 @pytest.mark.parametrize("ready", ["True", "False"])
-def test_a_node_without_pods_needs_its_tunnel_once_it_is_ready(start, ready):
-    cluster = start()
+def test_a_node_without_pods_needs_its_tunnel_once_it_is_ready(start_cluster, ready):
+    cluster = start_cluster()
     cluster.items.remove(object_of(cluster, "EndpointSlice", "web3"))
     object_of(cluster, "Node", "node3")["status"]["conditions"][0]["status"] = ready
     cluster.nodes["node3"].module(cluster=str(cluster.write_items()), node_name="node3",
                                   detect_local={"cidrs": ["10.244.0.0/16"]})
     cluster.run("node3", "for link in cni0 flannel.1 vethserver3 vethclient3; do ip link del $link; done")
     assert not cluster.connects("node3", "10.96.0.2", seconds=BRIEFLY)
-    assert Seen(cluster, only=["node3"]).alarms.keys() == ({("node3", "tunnel-missing")} if ready == "True" else set())
+    assert Seen(cluster, only=["node3"]).alarms.keys() == {
+        ("node3", "tunnel-missing" if ready == "True" else "node-not-ready")}
 
 
-def test_a_tunnel_that_all_nodes_lack(start):
-    cluster = start(CALICO)
+def test_a_tunnel_that_all_nodes_lack(start_cluster):
+    cluster = start_cluster(CALICO)
     everywhere(cluster, "ip link del vxlan.calico")
     assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
     Seen(cluster).check("node1", "tunnel-missing", "vxlan.calico",
@@ -210,8 +152,8 @@ def test_a_tunnel_that_all_nodes_lack(start):
 
 
 @pytest.mark.parametrize("changed", [{"vni": 7}, {"port": 4790}])
-def test_the_node_with_another_vni_or_port_is_named(start, changed):
-    cluster = start(CALICO)
+def test_the_node_with_another_vni_or_port_is_named(start_cluster, changed):
+    cluster = start_cluster(CALICO)
     cluster.run("node2", "ip link del vxlan.calico")
     cluster.add_routes(2, **changed)
     assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
@@ -219,29 +161,29 @@ def test_the_node_with_another_vni_or_port_is_named(start, changed):
     assert Seen(cluster, only=["node1", "node3"]).alarms == {}
 
 
-def test_an_entry_unlike_the_node_object_is_a_warning_if_the_peer_is_not_audited(start):
-    cluster = start()
+def test_an_entry_unlike_the_node_object_is_a_warning_if_the_peer_is_not_audited(start_cluster):
+    cluster = start_cluster()
     cluster.run("node1", "bridge fdb replace 02:00:00:00:01:02 dev flannel.1 dst 192.0.2.77")
     assert Seen(cluster, only=["node1"]).alarms.keys() == {("node1", "pod-network-risk")}
 
 
-def test_the_firewall_is_traced_on_the_link_that_carries_the_tunnel(start):
-    cluster = start(vpn=True)
+def test_the_firewall_is_traced_on_the_link_that_carries_the_tunnel(start_cluster):
+    cluster = start_cluster(vpn=True)
     cluster.run("node2", "iptables -A INPUT -i vpn0 -j DROP")
     assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
     Seen(cluster).check("node2", "blocked", "-i vpn0")
 
 
-def test_an_uplink_without_carrier(start):
-    cluster = start(vpn=True)
+def test_an_uplink_without_carrier(start_cluster):
+    cluster = start_cluster(vpn=True)
     cluster.run("outside", "ip link set vpn0-2 down")
     assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
     Seen(cluster).check("node2", "link-down", r"vpn0 is down \(no carrier\)")
 
 
 @pytest.mark.parametrize("has_endpoints", [True, False])
-def test_missing_ipv6_routes_without_an_ipv6_service(start, has_endpoints):
-    cluster = start(HOST_GW, ipv6=True)
+def test_missing_ipv6_routes_without_an_ipv6_service(start_cluster, has_endpoints):
+    cluster = start_cluster(HOST_GW, ipv6=True)
     assert cluster.connects("client1", "2001:db8:2::10", 8080)
     if has_endpoints:
         cluster.items.append(endpoint_slice(endpoint("2001:db8:2::10", node="node2"), name="six", service_name="web2",
@@ -258,8 +200,8 @@ def test_missing_ipv6_routes_without_an_ipv6_service(start, has_endpoints):
     assert bool(Seen(cluster, only=["node1"]).alarms) == has_endpoints
 
 
-def test_pods_with_a_larger_mtu_than_the_tunnel_depend_on_icmp(start):
-    cluster = start()
+def test_pods_with_a_larger_mtu_than_the_tunnel_depend_on_icmp(start_cluster):
+    cluster = start_cluster()
     cluster.set_pod_mtu(1500)
     assert cluster.downloads("client1", 3)
     seen = Seen(cluster)
@@ -274,8 +216,8 @@ def test_pods_with_a_larger_mtu_than_the_tunnel_depend_on_icmp(start):
 
 
 @pytest.mark.parametrize("cni", [CALICO, HOST_GW])
-def test_an_uplink_with_a_smaller_mtu_than_those_of_its_neighbours(start, cni):
-    cluster = start(cni)
+def test_an_uplink_with_a_smaller_mtu_than_those_of_its_neighbours(start_cluster, cni):
+    cluster = start_cluster(cni)
     cluster.run("node1", "ip link set eth0 mtu 1400")
     assert cluster.connects("client1", "10.96.0.2")
     assert not cluster.downloads("client1", 2, 3 * BRIEFLY)
@@ -287,8 +229,8 @@ def test_an_uplink_with_a_smaller_mtu_than_those_of_its_neighbours(start, cni):
     check_healthy(cluster)
 
 
-def test_hairpin_mode(start):
-    cluster = start()
+def test_hairpin_mode(start_cluster):
+    cluster = start_cluster()
     question = {"source": "10.244.1.10", "destination": "default/web1"}
     assert cluster.connects("server1", "10.96.0.1")
     assert Seen(cluster).explain(**question).word == "yes"
@@ -306,15 +248,15 @@ def test_hairpin_mode(start):
 
 @pytest.mark.parametrize(("cni", "host", "link", "code", "word"), [
     (CALICO, "server2", "eth0", "link-down", "no"), (FLANNEL, "node2", "vethserver2", "pod-network-risk", "unknown")])
-def test_the_link_of_one_pod_is_down(start, cni, host, link, code, word):
-    cluster = start(cni)
+def test_the_link_of_one_pod_is_down(start_cluster, cni, host, link, code, word):
+    cluster = start_cluster(cni)
     cluster.run(host, f"ip link set {link} down")
     assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
     assert Seen(cluster).check("node2", code, "server2 is down", word).subject == (WEB2,)
 
 
-def test_two_nodes_with_the_same_address(start):
-    cluster = start()
+def test_two_nodes_with_the_same_address(start_cluster):
+    cluster = start_cluster()
     for name in ("node1", "node2"):
         object_of(cluster, "Node", name)["metadata"]["annotations"][FLANNEL_KEY + "public-ip"] = "10.0.2.15"
         cluster.run(name, "ip addr add 10.0.2.15/32 dev eth0")
@@ -324,14 +266,14 @@ def test_two_nodes_with_the_same_address(start):
     Seen(cluster).check("node1", "wrong-node-address", "10.0.2.15", also=[("node2", "wrong-node-address")])
 
 
-def test_wireguard_as_far_as_it_is_visible(start):
+def test_wireguard_as_far_as_it_is_visible(start_cluster):
     """A bridge stands for the device, because a kernel need not have WireGuard."""
     def as_wireguard(captures):
         for links in (capture["facts"]["network"]["links"] for capture in captures.values()):
             if "flannel-wg" in links:
                 links["flannel-wg"][0] = "wireguard"
 
-    cluster = start()
+    cluster = start_cluster()
     for name in cluster.nodes:
         object_of(cluster, "Node", name)["metadata"]["annotations"][FLANNEL_KEY + "backend-type"] = "wireguard"
     everywhere(cluster, "ip link del flannel.1; ip link add flannel-wg up type bridge; ip link add port up master "
@@ -339,13 +281,14 @@ def test_wireguard_as_far_as_it_is_visible(start):
                         "flannel-wg; ip route add 10.244.0.0/16 dev flannel-wg")
     seen = Seen(cluster, edit=as_wireguard)
     assert seen.alarms == {}
-    assert "the keys and peers of WireGuard" in seen.explain().unchecked
+    answer = seen.explain()
+    assert answer.word == "unknown" and "without `wg show`" in dict(answer.details)["Missing"]
     cluster.run("node1", "ip link del flannel-wg")
     Seen(cluster, edit=as_wireguard).check("node1", "tunnel-missing", "flannel-wg.*WireGuard")
 
 
-def test_many_peers_share_one_finding_and_a_small_summary(start):
-    cluster, sizes = start(), []
+def test_many_peers_share_one_finding_and_a_small_summary(start_cluster):
+    cluster, sizes = start_cluster(), []
     for numbers in (range(4, 40), range(40, 240)):
         for n in numbers:
             cluster.items += [{**kubernetes_node(f"peer{n:03}"), "spec": {"podCIDRs": [f"10.244.{n}.0/24"]}},
@@ -360,8 +303,8 @@ def test_many_peers_share_one_finding_and_a_small_summary(start):
     assert sizes[0] == sizes[1]
 
 
-def test_verify_compares_the_nodes_and_merges_its_slices(start, tmp_path):
-    cluster = start()
+def test_verify_compares_the_nodes_and_merges_its_slices(start_cluster, tmp_path):
+    cluster = start_cluster()
     cluster.run("node1", "ip link set eth0 mtu 1400")
     fleet = Fleet(tmp_path, cluster.nodes, nodenet_cluster_file=str(cluster.cluster_file),
                   node_name="{{ inventory_hostname }}", kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]})

@@ -25,3 +25,8 @@ def assemble(state, folder):
         assemble(base, folder)
     shutil.copytree(RECORDINGS / state, folder, dirs_exist_ok=True, ignore=shutil.ignore_patterns("truth.json"))
     return json.loads((folder / "cluster.json").read_text())["items"]
+
+
+def warnings_of(state):
+    """Return the warnings that are right in a state without an outage: its large packets depend on ICMP errors."""
+    return {"mtu-too-large"} if state.endswith("pods-mtu-1500") else set()

@@ -15,6 +15,7 @@ import hashlib
 import json
 import select
 import socket
+import subprocess
 import time
 from contextlib import ExitStack, contextmanager, suppress
 
@@ -46,7 +47,7 @@ class TunnelCluster:
         self.hosts = {name: stack.enter_context(node()) for name in (
             "outside", *(f"{role}{n}" for role in ("node", "server", "client") for n in self.numbers))}
         self.nodes = {f"node{n}": self.hosts[f"node{n}"] for n in self.numbers}
-        self.servers = Servers(stack)
+        self.stack, self.servers = stack, Servers(stack)
         self.items = [*self._cni_objects(), *(item for n in self.numbers for item in self._objects(n))]
         run_ip(self.hosts["outside"], ["link add eth0 up type bridge", "link add vpn0 up type bridge",
                                        "addr add 192.0.2.254/24 dev eth0"])
@@ -81,13 +82,21 @@ class TunnelCluster:
         """Run a shell script in a namespace."""
         self.hosts[host].exec("sh", "-ec", script.replace("iptables ", "iptables-nft "))
 
+    def start(self, host, *argv):
+        """Start a program in a namespace. It ends with the cluster."""
+        process = subprocess.Popen(["ip", "netns", "exec", self.hosts[host].name, *argv], stdin=subprocess.DEVNULL)
+        self.stack.callback(process.wait, 30)
+        self.stack.callback(process.terminate)
+        return process
+
     def add_routes(self, n, **changed):
-        """Create the tunnel of a node and its routes to other pods. ``changed``: another ``vni`` or ``port``."""
+        """Create the tunnel of a node and its routes to other pods. ``changed``: ``vni``, ``port``, ``carrier``."""
         peers, lines, forwarding = [m for m in self.numbers if m != n], [], []
         if self.tunnel:
             name, vni, port = _TUNNELS[self.cni]
             lines += [f"link add {name} address {self.mac(n)} up type vxlan id {changed.get('vni', vni)} dstport "
-                      f"{changed.get('port', port)} local {self._underlay}{n} dev {self._carrier} nolearning",
+                      f"{changed.get('port', port)} local {self._underlay}{n} "
+                      f"dev {changed.get('carrier', self._carrier)} nolearning",
                       f"addr add 10.244.{n}.0/32 dev {name}"]
             for m in peers:
                 lines += [f"neigh add 10.244.{m}.0 dev {name} lladdr {self.mac(m)} nud permanent",
@@ -163,9 +172,9 @@ class TunnelCluster:
 
     def _cni_objects(self):
         if self.cni == CALICO:
-            yield _calico_object("IPPool", "pods", cidr="10.244.0.0/16", vxlanMode="Always", blockSize=26)
-            yield from (_calico_object("BlockAffinity", f"node{n}", cidr=self.network(n), node=f"node{n}",
-                                       state="confirmed") for n in self.numbers)
+            yield calico_object("IPPool", "pods", cidr="10.244.0.0/16", vxlanMode="Always", blockSize=26)
+            yield from (calico_object("BlockAffinity", f"node{n}", cidr=self.network(n), node=f"node{n}",
+                                      state="confirmed") for n in self.numbers)
 
     def _objects(self, n):
         item = kubernetes_node(f"node{n}", addresses=[{"type": "InternalIP", "address": f"192.0.2.1{n}"}], ready="True")
@@ -180,7 +189,7 @@ class TunnelCluster:
                              service_name=f"web{n}")
 
 
-def _calico_object(kind, name, **spec):
+def calico_object(kind, name, **spec):
     return {"apiVersion": "crd.projectcalico.org/v1", "kind": kind, "metadata": {"name": name}, "spec": spec}
 
 

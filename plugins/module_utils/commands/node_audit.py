@@ -33,7 +33,8 @@ from ..node_state.state import NodeState
 from ..state_dir import StateDir
 from .privileges import lacks_net_admin
 
-_MORE_PARTS = (PROXY_ANSWERS, LOCAL_SOURCES, FELIX_HEALTH, AGENTS, DAEMON_CONNECTIONS)
+#: What a copy of the node's state has besides the parts of ``node_state``.
+MORE_PARTS = (PROXY_ANSWERS, LOCAL_SOURCES, FELIX_HEALTH, AGENTS, DAEMON_CONNECTIONS)
 _MAX_BYTES = 1 << 30
 #: In packed JSON, an object with only this key stands for the bytes with that number.
 _ATTACHMENT = "nodenet attachment"
@@ -123,7 +124,7 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         modules={audited.module: audited.to_json() for audited in audits}, differs=bool(differing),
         alarms=sorted(name for audited in audits for name in audited.alarms), unmatched=unmatched,
         if_matched={audited.module: audited.without_differences().to_json() for audited in differing if unmatched},
-        state=compress(capture(kernel, _MORE_PARTS)) if request.keep_state else b"")
+        state=compress(capture(kernel, MORE_PARTS)) if request.keep_state else b"")
 
 
 def respond(request: str) -> str:

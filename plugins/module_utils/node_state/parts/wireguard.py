@@ -89,9 +89,11 @@ def _read(node: NodeState) -> dict[str, list[Any]] | None:
     if tool is None:
         return None
     try:
-        return _parse(run_tool(["env", "WG_HIDE_KEYS=always", "WG_COLOR_MODE=never", tool, "show"]).stdout, [])
+        devices = _parse(run_tool(["env", "WG_HIDE_KEYS=always", "WG_COLOR_MODE=never", tool, "show"]).stdout, [])
     except (NetfilterError, InputError):
         return None
+    # It also lists the links in user space of other namespaces.
+    return {name: device for name, device in devices.items() if name in node.read(NETWORK).links}
 
 
 WIREGUARD_DEVICES: Part[Mapping[str, WireguardDevice]] = Part(
