@@ -6,42 +6,43 @@
 from __future__ import annotations
 
 import json
-import os
+import zlib
 
 import pytest
 from support.network_audits import captured
 from support.pod_network import Seen, check_healthy
 from support.tunnel_cluster import FLANNEL, HOST_GW
-from support.waiting import wait_until
 
 pytestmark = pytest.mark.slow
 
 
-def link(n):
+def link(cluster, n):
     """The control sockets of all namespaces are in one directory, so each link needs its own name."""
-    return f"wg{os.getpid()}-{n}"
+    return f"wg{zlib.crc32(bytes(cluster.folder)):x}-{n}"
 
 
 def set_peer(cluster, n, settings):
-    cluster.run(f"node{n}", f"wg set {link(n)} peer $(wg show {link(3 - n)} public-key) {settings}")
+    cluster.run(f"node{n}", f"wg set {link(cluster, n)} peer $(wg show {link(cluster, 3 - n)} public-key) {settings}")
 
 
 def new_key(cluster, n):
-    cluster.run(f"node{n}", f"wg genkey | wg set {link(n)} listen-port 51820 fwmark 0x20 private-key /dev/stdin")
+    cluster.run(f"node{n}", f"wg genkey | wg set {link(cluster, n)} listen-port 51820 fwmark 0x20 "
+                            "private-key /dev/stdin")
 
 
 def joined(cluster):
     """Join two nodes, as 198.51.100.1N."""
-    for n, host in enumerate(cluster.nodes.values(), 1):
-        cluster.start(f"node{n}", "wireguard-go", "-f", link(n))
-        wait_until(lambda n=n, host=host: host.status("wg", "show", link(n)) == 0, "wireguard-go")
+    for n in cluster.numbers:
+        # It returns when it is ready, and ends with its link.
+        cluster.run(f"node{n}", f"wireguard-go {link(cluster, n)} >/dev/null 2>&1")
+        cluster.stack.callback(cluster.run, f"node{n}", f"ip link del {link(cluster, n)}")
         new_key(cluster, n)
-        cluster.run(f"node{n}", f"ip link del vpn0; ip link set {link(n)} up;"
-                                f"ip addr add 198.51.100.1{n}/24 dev {link(n)}")
+        cluster.run(f"node{n}", f"ip link del vpn0; ip link set {link(cluster, n)} up;"
+                                f"ip addr add 198.51.100.1{n}/24 dev {link(cluster, n)}")
     for n, m in ((1, 2), (2, 1)):
         set_peer(cluster, n, f"endpoint 192.0.2.1{m}:51820 allowed-ips 198.51.100.1{m},10.244.{m}.0/24")
         if cluster.tunnel:
-            cluster.add_routes(n, carrier=link(n))
+            cluster.add_routes(n, carrier=link(cluster, n))
         else:
             cluster.run(f"node{n}", f"ip route replace 10.244.{m}.0/24 via 198.51.100.1{m}")
     cluster.set_pod_mtu(1370)
@@ -73,5 +74,6 @@ def test_an_old_public_key_is_named_and_no_private_key_is_stored(start_cluster, 
     Seen(cluster).check("node1", "tunnel-entry", "has the public key")
     monkeypatch.setenv("WG_HIDE_KEYS", "never")
     stored = json.dumps(captured(cluster.nodes))
-    keys = [cluster.nodes["node2"].exec("wg", "show", link(2), f"{kind}-key").strip() for kind in ("public", "private")]
+    keys = [cluster.nodes["node2"].exec("wg", "show", link(cluster, 2), f"{kind}-key").strip()
+            for kind in ("public", "private")]
     assert [key in stored for key in keys] == [True, False]

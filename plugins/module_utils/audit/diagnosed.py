@@ -15,6 +15,7 @@ from ..finding import Finding
 from ..kube_proxy.arguments import ProxyParams
 from ..kube_proxy.module import cluster_for
 from ..kube_proxy.objects.cluster import read_cluster
+from ..kube_proxy.versions import PROXY_VERSIONS
 from ..netfilter.errors import NetfilterError
 from ..netfilter.model import IPV4
 from ..node_state.state import NodeState
@@ -45,7 +46,8 @@ def _without_services(comparison: Comparison, node: NodeState, changing: Collect
                       summary: Summary | None) -> list[Finding]:
     given, objects = comparison.params, comparison.objects or ()
     name = own_node_name(given.node_name or node.hostname(), given, objects)
-    params = ProxyParams.from_some({"node_name": name, "families": given.families, "saves": given.saves}, True)
+    params = ProxyParams.from_some({"node_name": name, "families": given.families, "saves": given.saves,
+                                    "layout": list(PROXY_VERSIONS)[-1]}, check_mode=True)
     cluster = read_cluster(objects, params.proxy_version)
     if name not in cluster.nodes:
         return []

@@ -54,7 +54,7 @@ def running_programs(names: Sequence[str], pids: Iterable[int] | None = None) ->
 
     ``pids``: check only these processes or threads.
     """
-    namespace = _namespace("self", "net")
+    namespace = _namespace("thread-self", "net")
     found = []
     for pid in sorted(filter(str.isdigit, os.listdir("/proc")), key=int) if pids is None else map(str, pids):
         name = _program_name(pid, names) if _namespace(pid, "net") == namespace else None
