@@ -14,8 +14,9 @@
 #   service            another name for destination
 #   nodenet_frontend   for a Service: cluster_ip, node_port, load_balancer, external_ip, or the address of one of them
 #   nodenet_via        the node whose node port is used, or at which packets from outside arrive
-#   nodenet_connect    whether to also try each endpoint and full-sized packets from the source (default false)
-#   nodenet_max_nodes  how many nodes are read at most (default 10)
+#   nodenet_connect    whether to open real connections from the source, and to follow their packets (default false)
+#   nodenet_watch      for a source outside the cluster: seconds for which the nodes watch for its packets
+#   nodenet_max_nodes  how many nodes are read or watched at most (default 10)
 #   nodenet_access     pod reads each node on the path through a pod, as in verify.yml
 #   nodenet_saves      saved states of the nodes, as in verify.yml. No node is accessed
 - name: Explain a connection
@@ -43,6 +44,7 @@
         frontend: "{{ nodenet_frontend | default(omit) }}"
         via: "{{ nodenet_via | default(omit) }}"
         connect: "{{ nodenet_connect | default(omit) }}"
+        watch: "{{ nodenet_watch | default(omit) }}"
         max_nodes: "{{ nodenet_max_nodes | default(omit) }}"
         saves: "{{ nodenet_saves | expanduser | realpath if nodenet_saves | default('') else omit }}"
         cluster: "{{ fleet_source or {'file': node_cluster | default(none)} }}"
@@ -50,6 +52,7 @@
       register: fleet_question
 
     # Each node tells which one comes next. While the loop runs, fleet_read is the result for the node before.
+    # A node is read once, and has up to nine steps in which it watches real packets.
     - name: Read the nodes that the request reaches
       metal.nodenet.explain_step:
         question: "{{ fleet_question.question }}"
@@ -58,7 +61,7 @@
       become: true
       vars:
         fleet_next: "{{ (fleet_read | default(fleet_question)).unread[0] }}"
-      loop: "{{ range(1, (nodenet_max_nodes | default(10) | int if fleet_question.unread else 0) + 1) | list }}"
+      loop: "{{ range(1, (10 * nodenet_max_nodes | default(10) | int if fleet_question.unread else 0) + 1) | list }}"
       loop_control:
         break_when: fleet_read.unread | default([]) | length == 0
       register: fleet_read

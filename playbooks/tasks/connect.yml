@@ -1,5 +1,5 @@
 ---
-# One round of real connections. A healthy cluster needs one, and no cluster more than four.
+# One round of real connections. A healthy cluster needs one. Further rounds confirm failures, and follow them.
 - name: Open or check real connections
   nodenet_try_connections:
     survey: "{{ fleet_round.survey }}"

@@ -20,7 +20,7 @@ from ..module_utils.diagnosis.cause import Cause
 from ..module_utils.kube_proxy.arguments import ProxyParams
 from ..module_utils.messages import one_line, short_repr
 from ..module_utils.netfilter.errors import NetfilterError
-from ..module_utils.probes.model import ProbeRequest, ProbeResponse
+from ..module_utils.probes.model import TCP, UDP, ProbeRequest, ProbeResponse
 from ..modules import cluster_snapshot, explain_step
 from ..plugin_utils.arguments import documented_arguments
 from ..plugin_utils.bundles.contents import has_members
@@ -49,9 +49,10 @@ from ..plugin_utils.report.results import NODE_UNREACHABLE, error_of
 from ..plugin_utils.settings import KUBE_PROXY, Variables, audit_options
 from ..plugin_utils.vault import use_vault_passwords
 
+_LONGEST_WATCH = 600
 _SOURCES = ("file", "objects", "api")
 #: The variables that explain.yml passes to options.
-_VARIABLES = {option: f"nodenet_{option}" for option in ("frontend", "via", "connect", "max_nodes", "saves")}
+_VARIABLES = {option: f"nodenet_{option}" for option in ("frontend", "via", "connect", "watch", "max_nodes", "saves")}
 
 
 class ActionModule(ActionBase):
@@ -73,7 +74,7 @@ class ActionModule(ActionBase):
             with no_garbage_collection():
                 progress = Progress.load(options["question"]) if options["question"] else self._start(options)
                 result: dict[str, Any] = self._read(progress, options["read"]) if options["read"] else {}
-                unread = progress.advance(self._host_of, self._params_of)
+                unread = progress.advance(self._host_of, self._params_of) or progress.watch(self._host_of, _show)
                 result.update(question=progress.name,
                               unread=[{"node": node, "host": host} for node, host in unread.items()])
                 if not unread and not options["read"]:
@@ -104,6 +105,10 @@ class ActionModule(ActionBase):
             Display().warning(problem)
         names = parse_names(options["source"] or "", options["destination"] or "", options["service"] or "")
         saves, connect = options["saves"], options["connect"]
+        if not 0 <= options["watch"] <= _LONGEST_WATCH:
+            raise ValueError(f"watch: {options['watch']} is not a number of seconds from 0 to {_LONGEST_WATCH}")
+        if saves and options["watch"]:
+            raise ValueError("watch: no node is accessed with saved files")
         if options["max_nodes"] < 1:
             raise ValueError(f"max_nodes: {options['max_nodes']} is not a positive number")
         if saves and not has_members(saves):
@@ -112,8 +117,12 @@ class ActionModule(ActionBase):
             raise ValueError("connect: a real connection needs the node, which is not accessed with saved files")
         items, notes = self._objects(names, options["cluster"])
         question = look_up(names, items, options["frontend"], options["via"], notes)
-        return Progress(Follower(question), saves, Probes.of(question) if connect else None, options["max_nodes"],
-                        options["dest"])
+        if options["watch"] and question.source.node:
+            raise ValueError(f"watch: {question.source.title} is in the cluster. Use nodenet_connect for it")
+        if options["watch"] and (question.destination.problem or question.frontend.protocol not in (TCP, UDP)):
+            raise ValueError(f"watch: {question.destination.title} has no address for TCP or UDP")
+        probes = Probes.of(question, options["watch"]) if connect or options["watch"] else None
+        return Progress(Follower(question), saves, probes, options["max_nodes"], options["dest"])
 
     def _objects(self, names: Names, cluster: dict[str, Any]) -> tuple[list[Any], list[str]]:
         """Return the objects of the cluster, and notes about them."""
@@ -132,6 +141,9 @@ class ActionModule(ActionBase):
 
     def _read(self, progress: Progress, node: str) -> dict[str, Any]:
         has_pod = use_pod(self, Variables.of_task(self, self._variables), self._variables, node)
+        if node in progress.requests:
+            progress.results[node] = self._send(progress.requests.pop(node))
+            return {}
         result = self._run_on_node("node_audit", **audit_arguments(state_request(progress.follower.question)))
         if result.get("failed"):
             reason = one_line(error_of(result))
@@ -181,6 +193,11 @@ class ActionModule(ActionBase):
     def _node_of(self, host: str) -> str:
         value = self._variables["hostvars"][host].get
         return str(value("node_name") or kubespray_node_name(value) or host)
+
+
+def _show(text: str) -> None:
+    # Only stderr is not buffered beside a pipe.
+    Display().display(text, stderr=True)
 
 
 def _answer(progress: Progress) -> dict[str, Any]:

@@ -58,6 +58,11 @@ options:
     description: Whether to check the answer with real packets, sent by M(metal.nodenet.connection_probe).
     type: bool
     default: false
+  watch:
+    description: Seconds for which the nodes watch for the packets of a source outside the cluster.
+    type: int
+    default: 0
+    version_added: 0.3.0
   max_nodes:
     description: How many nodes are read at most.
     type: int
@@ -97,7 +102,7 @@ question:
   returned: always
   type: str
 unread:
-  description: The nodes to read next, each with the keys C(node) and C(host).
+  description: The nodes to read next, each with the keys C(node) and C(host). Nodes that watch packets come again.
   returned: always
   type: list
   elements: dict

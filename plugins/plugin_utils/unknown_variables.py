@@ -26,7 +26,8 @@ PLAYBOOK_VARIABLES = frozenset(f"nodenet_{name}" for name in (
     "commit_confirm_timeout", "connect", "current_endpoints", "dir", "fail_on", "follow_floating_ips", "frontend",
     "hosts", "ignore", "max_nodes", "max_service_loss_percent", "node_networks", "overlaps", "plan", "planned_input",
     "probe_tasks", "probes", "recheck_delay", "refuse", "reports", "rollback_run", "saves", "select", "serial",
-    "service_cidrs", "slice", "strict", "via", "pod_deadline", "pod_image", "pod_namespace", "node_timeout", "ci"))
+    "service_cidrs", "slice", "strict", "via", "watch",
+    "pod_deadline", "pod_image", "pod_namespace", "node_timeout", "ci"))
 #: Variables that the collection sets itself, and that resemble one for users or are there in each task of an audit.
 _INTERNAL = {"nodenet_probe", "nodenet_inventory_cluster", "nodenet_results_dir",
              "nodenet_results_only", *(f"{prefix_of(module)}_result" for module in MODULE_ORDER)}

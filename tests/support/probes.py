@@ -47,4 +47,13 @@ def explain_with_packets(question, nodes, seconds=SECONDS, without_pods=()):
             probes.on_node(question, name, lambda request: run_request(nodes[name], request))
         return state
 
-    return answer_of(follow(question, state_of), probes)
+    follower = follow(question, state_of)
+    run_pursuit(probes.pursue(question, follower.paths, 10), nodes)
+    return answer_of(follower, probes)
+
+
+def run_pursuit(pursuit, nodes):
+    """Return the observed paths. The nodes work one after the other, as with one fork."""
+    while requests := pursuit.next_requests():
+        pursuit.receive({name: run_request(nodes[name], request) for name, request in requests.items()})
+    return pursuit.paths

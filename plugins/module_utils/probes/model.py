@@ -27,6 +27,10 @@ PASSES, DENIED, STOPPED, DIVERTED, OPEN = "passes", "denied", "stopped", "divert
 
 #: Outcomes of full-sized packets. ``REDUCED``: "packet too big" came back, and the size that it named passes.
 FITS, REDUCED, VANISHED, NO_ECHO = "fits", "reduced", "vanished", "no echo"
+#: Kinds of packets that a watcher sees.
+REQUEST, REPLY, RESET, ICMP_ERROR = "request", "reply", "reset", "ICMP"
+#: Where a link leads. ``INTO_VPN``: the packet goes on in a form that no watcher recognises.
+TO_POD, TO_NETWORK, INTO_VPN = "pod", "network", "vpn"
 
 
 def family_in(text: str) -> str:
@@ -95,6 +99,9 @@ class Trial(NamedTuple):
     connections: Sequence[Connection]
     #: Whether to send full-sized packets, too.
     with_sizes: bool = False
+    #: The connections go to a cluster IP, and only one is tried: from a pod, or from the node itself.
+    is_for_service: bool = False
+    from_node: bool = False
 
 
 class TrialResult(NamedTuple):
@@ -114,6 +121,82 @@ class TrialResult(NamedTuple):
                    _predictions(predictions), sizes and Sizes(*sizes), problem)
 
 
+class Sighting(NamedTuple):
+    """One interface has seen a packet of a tagged connection."""
+
+    #: See ``tags.py``. It is 0 for the packets of a client outside the cluster that has set none.
+    tag: int
+    #: ``REQUEST``, ``REPLY``, ``RESET`` or ``ICMP_ERROR``.
+    kind: str
+    source: str
+    source_port: int
+    destination: str
+    destination_port: int
+    ttl: int
+    #: Those of a tunnel.
+    outer_source: str = ""
+    outer_destination: str = ""
+    #: What an ICMP error says.
+    detail: str = ""
+    #: The address of the pod that has the interface; empty for the node.
+    pod: str = ""
+    link: str = ""
+    is_outgoing: bool = False
+    #: The frame has the MAC address of another host, so the kernel discards it.
+    is_misaddressed: bool = False
+    #: For an outgoing packet of the node: ``TO_POD``, ``TO_NETWORK`` or ``INTO_VPN``. Empty if a link below follows.
+    exit: str = ""
+    #: The gateway of its route, or else its destination.
+    next_hop: str = ""
+    #: A program on the link, such as one of XDP or tc.
+    program: str = ""
+
+
+class Solicitation(NamedTuple):
+    """An ARP request or a neighbour solicitation."""
+
+    address: str
+    sender: str
+    pod: str
+    link: str
+
+
+class WatchOrder(NamedTuple):
+    """Tells a node to watch for packets."""
+
+    #: What all tags of one run begin with. A later request fetches the report by ``name``.
+    prefix: int
+    name: str
+    #: The pods with these addresses are watched, too, and so is ARP for them and their gateways.
+    addresses: Sequence[str]
+    #: After this time, the watcher ends by itself.
+    seconds: float
+    #: The address of a client outside the cluster, and the ports at which its packets count without a tag.
+    client: str = ""
+    ports: Sequence[int] = ()
+
+
+class WatchReport(NamedTuple):
+    """What a node has seen, in order."""
+
+    sightings: Sequence[Sighting]
+    unanswered: Sequence[Solicitation]
+    #: The addresses of the pods that were watched, and those of the node.
+    pods: Sequence[str]
+    addresses: Sequence[str]
+    #: What can pass packets on unseen, such as ``the eBPF programs of Cilium``.
+    hidden: Sequence[str]
+    #: The packets that have passed the kernel's filter, and the CPU time of the watcher.
+    received: int
+    cpu_seconds: float
+
+    @classmethod
+    def from_json(cls, values: Sequence[Any]) -> WatchReport:
+        """Convert the report as JSON has it."""
+        sightings, unanswered, *more = values
+        return cls([Sighting(*row) for row in sightings], [Solicitation(*row) for row in unanswered], *more)
+
+
 class ProbeRequest(NamedTuple):
     """What one node has to do. Its size does not grow with the cluster."""
 
@@ -121,32 +204,43 @@ class ProbeRequest(NamedTuple):
     #: Connections from other nodes to pods of this one. They are traced, and the node itself tries each destination.
     incoming: Sequence[Connection] = ()
     #: A namespace with an address in these networks is a pod of the node. Without them, all sources are given, and
-    #: nothing is traced.
+    #: no trial is traced.
     pod_networks: Sequence[str] = ()
     #: Seconds to wait for a reply.
     seconds: float = 3
+    #: Connections that are only traced.
+    traced: Sequence[Connection] = ()
+    #: The three steps of watching: start, open connections with these tags, and fetch the report with this name.
+    watch: WatchOrder | None = None
+    tagged: Sequence[tuple[int, Connection]] = ()
+    fetch: str = ""
 
     @classmethod
     def from_json(cls, values: Sequence[Any]) -> ProbeRequest:
         """Convert the request as JSON has it."""
-        trials, incoming, pod_networks, seconds = values
-        return cls([Trial(_connections(connections), with_sizes) for connections, with_sizes in trials],
-                   _connections(incoming), pod_networks, seconds)
+        trials, incoming, pod_networks, seconds, traced, watch, tagged, fetch = values
+        return cls([Trial(_connections(connections), *more) for connections, *more in trials],
+                   _connections(incoming), pod_networks, seconds, _connections(traced), watch and WatchOrder(*watch),
+                   [(tag, Connection(*connection)) for tag, connection in tagged], fetch)
 
 
 class ProbeResponse(NamedTuple):
     """What a node returns, in the order of the request."""
 
+    #: Also for ``tagged``.
     trials: Sequence[TrialResult] = ()
+    #: Also for ``traced``.
     incoming: Sequence[Prediction] = ()
     #: The targets of ``incoming`` that do not answer their own node.
     dead: Sequence[str] = ()
+    report: WatchReport | None = None
 
     @classmethod
     def from_json(cls, values: Sequence[Any]) -> ProbeResponse:
         """Convert the response as JSON has it."""
-        trials, incoming, dead = values
-        return cls(list(map(TrialResult.from_json, trials)), _predictions(incoming), dead)
+        trials, incoming, dead, report = values
+        return cls(list(map(TrialResult.from_json, trials)), _predictions(incoming), dead,
+                   report and WatchReport.from_json(report))
 
 
 def _connections(values: Sequence[Any]) -> list[Connection]:

@@ -10,6 +10,7 @@ import ipaddress
 import os
 import socket
 import struct
+import time
 from contextlib import suppress
 
 from .model import (
@@ -26,6 +27,7 @@ from .model import (
     Attempt,
     Connection,
 )
+from .tags import set_tag, trailer
 
 #: Level and name of the options IP_RECVERR and IPV6_RECVERR.
 _RECEIVE_ERRORS = {socket.AF_INET: (socket.IPPROTO_IP, 11), socket.AF_INET6: (socket.IPPROTO_IPV6, 25)}
@@ -35,6 +37,9 @@ _FROM_ICMP = (2, 3)
 _IP_HEADER = {socket.AF_INET: 20, socket.AF_INET6: 40}
 _TCP_HEADER, _TIMESTAMPS = 20, 12
 _PTR, _INTERNET, _SERVFAIL = 12, 1, 2
+_OPT, _LOCAL_OPTION = 41, 65001
+#: Seconds in which the watchers learn the ports of a tagged datagram.
+_LEARNING = 0.3
 
 
 def open_socket(connection: Connection, kind: int, protocol: int = 0) -> socket.socket:
@@ -49,15 +54,17 @@ def open_socket(connection: Connection, kind: int, protocol: int = 0) -> socket.
     return client
 
 
-def attempt(connection: Connection, seconds: float, in_pod: bool) -> Attempt:
+def attempt(connection: Connection, seconds: float, in_pod: bool, tag: int = 0) -> Attempt:
     """Make a TCP handshake without data, or send one datagram. Raises ``OSError`` if there is no socket for it."""
     with open_socket(connection, socket.SOCK_STREAM if connection.protocol == TCP else socket.SOCK_DGRAM) as client:
         client.setsockopt(*_RECEIVE_ERRORS[client.family], 1)
         client.settimeout(seconds)
+        if tag and connection.protocol == TCP:
+            set_tag(client, tag)
         try:
             client.connect((connection.address, connection.port))
             if connection.protocol != TCP:
-                return _exchange(client, connection)
+                return _exchange(client, connection, tag)
         except OSError as error:
             if not error.strerror:
                 return Attempt(connection, IGNORED if connection.protocol == UDP else NO_REPLY,
@@ -71,20 +78,34 @@ def attempt(connection: Connection, seconds: float, in_pod: bool) -> Attempt:
         return Attempt(connection, ANSWERED, "connected", _largest_packet(client))
 
 
-def _exchange(client: socket.socket, connection: Connection) -> Attempt:
-    query = _dns_query(connection.address) if connection.protocol == DNS else b""
-    client.send(query or b"\n")
+def datagram(connection: Connection, tag: int = 0) -> bytes:
+    """Return what is sent to a UDP port."""
+    end = trailer(tag) if tag else b""
+    return _dns_query(connection.address, end) if connection.protocol == DNS else b"\n" + end
+
+
+def _exchange(client: socket.socket, connection: Connection, tag: int) -> Attempt:
+    query = datagram(connection, tag)
+    client.send(query)
+    if tag:
+        # A reply has no tag. The watchers recognise that to a second datagram by its addresses and ports.
+        time.sleep(_LEARNING)
+        client.send(query)
     reply = client.recv(512)
-    if query and reply[:2] == query[:2] and len(reply) > 3 and reply[3] & 0xF == _SERVFAIL:
+    if connection.protocol == DNS and reply[:2] == query[:2] and len(reply) > 3 and reply[3] & 0xF == _SERVFAIL:
         return Attempt(connection, SERVER_FAILURE, "got the reply SERVFAIL")
     return Attempt(connection, ANSWERED, "got a reply")
 
 
-def _dns_query(server: str) -> bytes:
+def _dns_query(server: str, end: bytes) -> bytes:
     """Return a query for the name of the server's own address. A cluster's DNS knows it, whatever its domain is."""
     labels = ipaddress.ip_address(server).reverse_pointer.encode().split(b".")
     name = b"".join(bytes([len(label)]) + label for label in labels)
-    return os.urandom(2) + struct.pack("!5H", 0, 1, 0, 0, 0) + name + struct.pack("!BHH", 0, _PTR, _INTERNET)
+    query = os.urandom(2) + struct.pack("!5H", 0, 1, 0, 0, bool(end)) + name + struct.pack("!BHH", 0, _PTR, _INTERNET)
+    if not end:
+        return query
+    # Servers ignore an option of EDNS that they do not know.
+    return query + struct.pack("!BHHIHHH", 0, _OPT, 512, 0, len(end) + 4, _LOCAL_OPTION, len(end)) + end
 
 
 def _icmp_sender(client: socket.socket) -> str:

@@ -15,7 +15,7 @@ from ..diagnosis.networks.all_cnis import hidden_policies
 from ..diagnosis.policies.denial import NETWORK_POLICY
 from ..netfilter.errors import NetfilterError
 from ..node_state.state import NodeState
-from ..trace.evaluate.connection import Exchange, connect, with_interfaces
+from ..trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import NEW, Branch, Packets
 from ..trace.model.ranges import only, single
@@ -30,8 +30,8 @@ class Predictor:
         self._node, self._lock = node, Lock()
         self._rules: dict[str, tuple[RuleSet, list[str]]] = {}
 
-    def predict(self, connection: Connection) -> Prediction:
-        """Return what happens to request and reply."""
+    def predict(self, connection: Connection, may_translate: bool = False) -> Prediction:
+        """Return what happens to request and reply. ``may_translate``: the destination can be a Service."""
         family = family_in(connection.address)
         with self._lock:
             try:
@@ -39,8 +39,9 @@ class Predictor:
                     rules, notes = read_all_rules(self._node, family)
                     self._rules[family] = rules, [*notes, *self._hidden_policies()]
                 rules, unknown = self._rules[family]
-                packets, from_node = with_interfaces(rules, _first_packets(connection))
-                return _prediction(connection, connect(rules, Branch(packets), from_node), rules, unknown)
+                packets, from_node = with_interfaces(rules, _first_packets(connection, rules))
+                exchanges = connect(rules, Branch(packets), from_node)
+                return _prediction(connection, exchanges, rules, unknown, may_translate)
             except NetfilterError as error:
                 return Prediction(connection, OPEN, f"the rules could not be evaluated: {error}", connection.source)
 
@@ -48,8 +49,9 @@ class Predictor:
         return [f"the network policies of {program} are not evaluated" for program in hidden_policies(self._node)]
 
 
-def _first_packets(connection: Connection) -> Packets:
-    ends = network_ranges(connection.source), network_ranges(connection.address)
+def _first_packets(connection: Connection, rules: RuleSet) -> Packets:
+    destination = network_ranges(connection.address)
+    ends = network_ranges(connection.source) if connection.source else sender(rules, destination), destination
     if connection.protocol == ECHO:
         protocol, request = ("icmpv6", 128) if ":" in connection.address else ("icmp", 8)
         return Packets(*ends, single(protocol_number(protocol)), icmp_type=single(256 * request), state=NEW)
@@ -58,7 +60,7 @@ def _first_packets(connection: Connection) -> Packets:
 
 
 def _prediction(connection: Connection, exchanges: Sequence[Exchange], rules: RuleSet,
-                unknown: Sequence[str]) -> Prediction:
+                unknown: Sequence[str], may_translate: bool) -> Prediction:
     causes = [cause for cause in map(judge, exchanges) if cause]
     leaving = [exchange.request.branch.packets for exchange in exchanges]
     if causes and len(causes) == len(exchanges) and all(cause.outcome == FAILS for cause in causes):
@@ -66,11 +68,12 @@ def _prediction(connection: Connection, exchanges: Sequence[Exchange], rules: Ru
         return Prediction(connection, DENIED if policy else STOPPED, (policy or causes[0]).evidence, connection.source)
     doubts = [*(f"some {cause.evidence}" if cause.outcome == FAILS else cause.evidence for cause in causes), *unknown]
     # A pod of the DNS can reach itself through the Service, with another source.
-    sources = {packets.source for packets in leaving if packets.destination != network_ranges(connection.source)}
+    own = _first_packets(connection, rules).source
+    sources = {packets.source for packets in leaving if packets.destination != own}
     source = only(sources.pop()) if len(sources) == 1 else None
     if source is None:
         doubts.append("the source address after the node's NAT is not known")
-    if connection.protocol == TCP and any(
+    if connection.protocol == TCP and not may_translate and any(
             packets.destination != single(address_number(connection.address)) for packets in leaving):
         # Whatever answers, it is not the endpoint.
         return Prediction(connection, DIVERTED, "a rule diverts the requests to another address", connection.source)

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
@@ -36,16 +37,28 @@ from .packets import attempt
 from .pods import Source, find_pods, find_sources
 from .prediction import Predictor
 from .sizes import try_sizes
+from .watcher import fetch_report, start_watcher
 
 #: The limits of one trial: connections that are opened, that are traced, and that are returned as alternatives.
 MOST_ATTEMPTS, _MOST_TRACED, _MOST_ALTERNATIVES = 3, 48, 12
 _THREADS = 32
+#: Seconds between two tagged connections. A server with a short backlog would drop a burst.
+_PAUSE = 0.02
 NO_POD = "the node has no pod to connect from"
 
 
 def run_request(request: ProbeRequest) -> ProbeResponse:
     """Return what has happened. Raises ``NetfilterError``."""
+    if request.watch:
+        start_watcher(request.watch)
+        return ProbeResponse()
+    if request.tagged:
+        return ProbeResponse(_run_tagged(request))
+    if request.fetch:
+        return ProbeResponse(report=fetch_report(request.fetch))
     predictor = Predictor(KernelState(read_only=True))
+    if request.traced:
+        return ProbeResponse(incoming=[predictor.predict(connection, True) for connection in request.traced])
     with ExitStack() as cleanup, ThreadPoolExecutor(_THREADS) as threads:
         if not request.pod_networks and not request.incoming:
             given = {connection.source for trial in request.trials for connection in trial.connections}
@@ -62,6 +75,26 @@ def run_request(request: ProbeRequest) -> ProbeResponse:
             [target.target for target, is_alive in zip(targets, alive) if not is_alive])
 
 
+def _run_tagged(request: ProbeRequest) -> list[TrialResult]:
+    with ExitStack() as cleanup, ThreadPoolExecutor(_THREADS) as threads:
+        given = sorted({connection.source for _tag, connection in request.tagged})
+        sources, results = {source.address: source for source in find_sources(given, cleanup)}, []
+        for tag, connection in request.tagged:
+            results.append(threads.submit(_run_given, sources, request.seconds, Trial([connection]), tag))
+            time.sleep(_PAUSE)
+        return [result.result() for result in results]
+
+
+def _run_to_service(pods: Sequence[Source], predictor: Predictor, seconds: float, trial: Trial) -> TrialResult:
+    """Try one connection to a cluster IP: from the node, or from a pod that no policy of this node keeps from it."""
+    if trial.from_node:
+        return _run_given({"": Source("")}, seconds, trial)
+    for source, connection in islice(_pairs(pods, trial.connections), _MOST_ALTERNATIVES):
+        if source.is_used_for(connection) and predictor.predict(connection, True).outcome != DENIED:
+            return TrialResult(list(filter(None, [_attempt_from(source, connection, seconds)])))
+    return TrialResult((), problem=NO_POD)
+
+
 def _is_alive(seconds: float, connection: Connection) -> bool:
     """Return whether a pod answers its own node, as it answers the probes of the kubelet."""
     try:
@@ -70,7 +103,7 @@ def _is_alive(seconds: float, connection: Connection) -> bool:
         return False
 
 
-def _run_given(sources: dict[str, Source], seconds: float, trial: Trial) -> TrialResult:
+def _run_given(sources: dict[str, Source], seconds: float, trial: Trial, tag: int = 0) -> TrialResult:
     """Try the only connection of a trial."""
     [connection] = trial.connections
     source = sources.get(connection.source)
@@ -79,7 +112,7 @@ def _run_given(sources: dict[str, Source], seconds: float, trial: Trial) -> Tria
     try:
         if connection.protocol == ECHO:
             return TrialResult((), sizes=source.run(partial(try_sizes, connection, seconds / 3)))
-        tried = source.run(partial(attempt, connection, seconds, source.namespace is not None))
+        tried = source.run(partial(attempt, connection, seconds, source.namespace is not None, tag))
     except OSError as error:
         return TrialResult((), problem=f"no socket could be opened at {source.address}: {error}")
     return TrialResult([tried], sizes=_sizes(source, tried, seconds) if trial.with_sizes else None)
@@ -87,6 +120,8 @@ def _run_given(sources: dict[str, Source], seconds: float, trial: Trial) -> Tria
 
 def _run_predicted(pods: Sequence[Source], predictor: Predictor, seconds: float, trial: Trial) -> TrialResult:
     """Try the connections that this node lets pass. If none arrives, also return some that were not tried."""
+    if trial.is_for_service:
+        return _run_to_service(pods, predictor, seconds, trial)
     attempts: list[Attempt] = []
     predictions: list[Prediction] = []
     untried: list[tuple[Source, Connection]] = []

@@ -12,7 +12,8 @@ from typing import NamedTuple
 from ...module_utils.probes import model
 from ...module_utils.probes.model import Attempt, Connection, Prediction, Trial, TrialResult
 from ...module_utils.probes.trials import MOST_ATTEMPTS
-from .measurement import DENIED, ERRORS, FAILS, PROBABLY_FAILS, STOPPED, UNCLEAR, UNTESTED, WORKS, Measurement
+from .judge import judge_sizes
+from .measurement import DENIED, ERRORS, FAILS, STOPPED, UNCLEAR, UNTESTED, WORKS, Measurement
 from .targets import Route
 
 _POSSIBLE = (model.PASSES, model.OPEN)
@@ -41,16 +42,17 @@ class Evidence:
     checks: list[Checked] = field(default_factory=list)
 
     @property
-    def _attempts(self) -> list[Attempt]:
+    def attempts(self) -> list[Attempt]:
+        """Those of all trials."""
         return [attempt for trial in self.trials for attempt in trial.attempts]
 
     @property
     def _arrived(self) -> Attempt | None:
-        return next((attempt for attempt in self._attempts if attempt.outcome in model.ARRIVED), None)
+        return next((attempt for attempt in self.attempts if attempt.outcome in model.ARRIVED), None)
 
     @property
     def _lost(self) -> list[Attempt]:
-        return [attempt for attempt in self._attempts if attempt.outcome in model.LOST]
+        return [attempt for attempt in self.attempts if attempt.outcome in model.LOST]
 
     @property
     def _possible(self) -> list[Prediction]:
@@ -92,7 +94,7 @@ class Evidence:
             return Trial([self._arrived.connection], with_sizes=True)
         if not route.peer:
             return Trial([leaving.connection for leaving in self._possible] * MOST_ATTEMPTS)
-        tried = {attempt.connection for attempt in self._attempts}
+        tried = {attempt.connection for attempt in self.attempts}
         certain = [leaving.connection for leaving in self._possible if self._is_certain(leaving)]
         others = [leaving.connection for leaving in self._possible
                   if leaving.connection not in tried and self._may_work(leaving)]
@@ -127,7 +129,7 @@ class Evidence:
 
     def measurement(self, opposite: Evidence | None) -> Measurement:
         """Return what the evidence proves. ``opposite``: that of the other direction, if there is one."""
-        attempt = self._arrived or next(reversed(self._lost or self._attempts), None)
+        attempt = self._arrived or next(reversed(self._lost or self.attempts), None)
         if attempt is None:
             return Measurement(self.route.peer, *self._without_attempt())
         measured = Measurement(self.route.peer, WORKS, attempt.detail, attempt.connection.source,
@@ -189,22 +191,13 @@ class Evidence:
 
     def _large(self, attempt: Attempt, learnt_by_peer: int) -> tuple[str, str]:
         results = [trial.sizes for trial in self.trials if trial.sizes]
-        if not results:
-            return UNTESTED, ""
-        sizes = results[-1]
-        if sizes.outcome == model.NO_ECHO:
-            return UNTESTED, "echo requests get no reply"
-        if sizes.outcome != model.VANISHED:
-            return WORKS, f"{sizes.largest} bytes pass" + (
-                f", and path MTU discovery works for {sizes.mtu}" if sizes.outcome == model.REDUCED else "")
-        detail = f"packets of {sizes.mtu} bytes vanish without an ICMP error, and those of {sizes.largest} pass"
-        is_tcp_small = 0 < attempt.tcp_bytes <= sizes.largest
-        # A pod offers smaller segments only to those addresses for which it has learnt an MTU.
-        if is_tcp_small and attempt.tcp_bytes != learnt_by_peer:
-            return UNCLEAR, f"{detail}. TCP stays below that size"
-        echoes = [check.predictions.get(echo) for check in self.checks for echo in self._echoes()]
-        if any(prediction.is_conditional for prediction in echoes if prediction):
-            return UNCLEAR, f"{detail}. A rule of a node may drop large echo requests"
-        is_certain = len(results) == 2 and not is_tcp_small and all(
-            prediction and prediction.outcome == model.PASSES for prediction in echoes)
-        return FAILS if is_certain else PROBABLY_FAILS, detail
+        echoes = [check.predictions.get(echo) for check in self.checks if results for echo in self._echoes()]
+        return judge_sizes(results, attempt.tcp_bytes, echoes, learnt_by_peer)
+
+    @property
+    def failed_connection(self) -> Connection | None:
+        """The connection that is worth following; None if one has arrived, or if the failure has an excuse."""
+        if not self.trials or self.measurement(None).result not in (FAILS, UNCLEAR, STOPPED):
+            return None
+        certain = [leaving.connection for leaving in self._possible if self._is_certain(leaving)]
+        return next(iter([*certain, *(attempt.connection for attempt in self._lost)]), None)

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 
 from ...module_utils.diagnosis.summary import NODE, Summary
@@ -13,21 +14,28 @@ from ...module_utils.netfilter.model import IPV6
 from ..across.mtu import LARGE_PACKETS_LOST
 from ..report.audit import Audit, with_findings
 from .expectations import Expectations
+from .judge import SUSPECTS
 from .measurement import (
+    DENIED,
     ERRORS,
     FAILS,
     NOT_MEASURED,
     PROBABLY_FAILS,
     STOPPED,
+    TO_SERVICE,
+    UNCLEAR,
     UNTESTED,
     WORKS,
     Measurement,
+    PlacedLoss,
+    losses_in,
     measurements_in,
 )
+from .observed import BETWEEN
 
 PATH_FAILS = Code(
-    "path-fails", BROKEN, "with `nodenet_connect`: real connections between pods fail, although the rules and routes "
-    "of both nodes let them pass",
+    "path-fails", BROKEN, "with `nodenet_connect`: real connections to pods fail, although rules and routes let them "
+    "pass. The finding belongs to the node at which the packets are lost",
     "Check firewalls, security groups and source address checks between the nodes, in both directions and also for "
     "the port of a tunnel. Then check the tunnel's checksum offload: ethtool -K DEVICE tx-checksum-ip-generic off")
 #: The audit reports the same code if the links of the nodes show the cause.
@@ -53,18 +61,62 @@ def with_measurements(audit: Audit, by_host: Mapping[str, Summary]) -> Audit:
     summaries = {**audit.summaries, **{host: {**summary, **audit.summaries.get(host, {})}
                                        for host, summary in by_host.items()}}
     hosts = {summary.get(NODE): host for host, summary in summaries.items()}
-    findings = {}
+    findings: dict[str, list[Finding]] = {host: [] for host in by_host}
+    placed = [(summary[NODE], family, loss) for summary in by_host.values() for family, loss in losses_in(summary)
+              if loss.result in (FAILS, PROBABLY_FAILS, STOPPED)]
+    blamed = _blamed([loss for _node, _family, loss in placed])
+    for (node, family, loss), culprit in zip(placed, blamed):
+        ends = hosts[node], hosts.get(loss.peer or max(loss.nodes, key=node.__ne__), "")
+        if not expectations.explains(*ends, Measurement(loss.peer, loss.result)):
+            findings[hosts[culprit]].append(_of_loss(loss, family, culprit))
     for host, summary in by_host.items():
         # If the audit has named the cause, the advice for paths without one would mislead.
         explained = [measured for _family, measured in measurements_in(summary)
                      if expectations.explains(host, hosts.get(measured.peer, ""), measured)]
-        findings[host] = merge_subjects(_findings(summary, explained)).values()
-    return with_findings(audit._replace(summaries=summaries), findings)
+        findings[host] += _findings(summary, [*explained, *_with_known_place(summary, placed, blamed)])
+    return with_findings(audit._replace(summaries=summaries),
+                         {host: merge_subjects(of_host).values() for host, of_host in findings.items()})
+
+
+def _blamed(losses: Sequence[PlacedLoss]) -> list[str]:
+    """Return the node that gets each finding. Of two, it is the one with losses to more nodes, or else the sender."""
+    pairs = {frozenset(loss.nodes) for loss in losses}
+    counts = Counter(node for pair in pairs for node in pair)
+    return [max(loss.nodes, key=counts.__getitem__) for loss in losses]
+
+
+def _with_known_place(summary: Summary, placed: Sequence[tuple[str, str, PlacedLoss]],
+                      blamed: Sequence[str]) -> Iterator[Measurement]:
+    """Yield the failures of a node that were followed, and those that share an end with a certain loss."""
+    culprits = {(family, culprit) for (_node, family, loss), culprit in zip(placed, blamed) if loss.result == FAILS}
+    for family, measured in measurements_in(summary):
+        if measured.result not in (FAILS, PROBABLY_FAILS, STOPPED, UNCLEAR):
+            continue
+        alike = [node for node, of_family, loss in placed if of_family == family and loss.peer == measured.peer
+                 and (loss.peer or loss.is_dns) and (loss.result == FAILS or measured.result != FAILS)]
+        # All nodes ask the same DNS, and only some of them are in the sample.
+        is_followed = summary[NODE] in alike or (bool(alike) and not measured.peer)
+        if is_followed or (measured.peer and culprits & {(family, summary[NODE]), (family, measured.peer)}):
+            yield measured
+
+
+def _of_loss(loss: PlacedLoss, family: str, culprit: str) -> Finding:
+    over = " over IPv6" if family == IPV6 else ""
+    what = "queries to the cluster's DNS" if loss.is_dns else "connections"
+    # The subjects name the other nodes, so that one cause is one finding.
+    detail = f"packets are lost between {culprit} and other nodes" if loss.place == BETWEEN else loss.detail
+    code = DNS_SILENT if loss.is_dns else PATH_FAILS
+    finding = (code if loss.result == FAILS else DOUBTFUL).finding(f"real {what}{over} fail: {detail}", [loss.title])
+    return finding if loss.result == STOPPED else finding._replace(fix=f"Check {SUSPECTS[loss.place]}")
 
 
 def _findings(summary: Summary, explained: Sequence[Measurement]) -> Iterator[Finding]:
     for reason in summary.get(NOT_MEASURED, {}).values():
         yield NOT_CONNECTED.finding(f"no real connection was tried: {reason}")
+    for measured in (Measurement.from_json(fields) for rows in summary.get(TO_SERVICE, {}).values() for fields in rows):
+        if measured.result in (UNCLEAR, DENIED):
+            yield NOT_CONNECTED.finding(f"no real connection from {'a pod' if measured.source else 'the node itself'} "
+                                        f"proves the cluster IP {measured.destination}: {measured.detail}")
     measurements = measurements_in(summary)
     kinds = {bool(measured.peer) for _family, measured in measurements}
     if kinds == {True}:

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ...module_utils.diagnosis.summary import Summary
@@ -19,6 +19,8 @@ WORKS, FAILS, PROBABLY_FAILS = "works", "fails", "probably fails"
 STOPPED, DENIED, UNCLEAR, UNTESTED = "stopped", "denied", "unclear", "not tested"
 #: The DNS answers with SERVFAIL.
 ERRORS = "errors"
+#: Further topics: ``Measurement`` for the connections to a cluster IP, and ``PlacedLoss``.
+TO_SERVICE, LOSSES = "to_service", "losses"
 
 
 class Measurement(NamedTuple):
@@ -45,3 +47,23 @@ def measurements_in(summary: Summary) -> list[tuple[str, Measurement]]:
     """Return the measurements of a node, each with its family."""
     return [(family, Measurement.from_json(fields)) for family, entries in summary.get(MEASURED, {}).items()
             for fields in entries]
+
+
+class PlacedLoss(NamedTuple):
+    """A failed connection that was followed. docs/findings.md describes the fields."""
+
+    #: The name of the other Node; empty for a cluster IP.
+    peer: str
+    #: Such as ``node1 to node2``.
+    title: str
+    is_dns: bool
+    result: str
+    place: str
+    nodes: Sequence[str]
+    detail: str
+    steps: Sequence[str]
+
+
+def losses_in(summary: Summary) -> list[tuple[str, PlacedLoss]]:
+    """Return the followed connections of a node, each with its family."""
+    return [(family, PlacedLoss(**fields)) for family, entries in summary.get(LOSSES, {}).items() for fields in entries]

@@ -5,19 +5,31 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import Any
 
 from ...module_utils.cluster.workloads import Pod
 from ...module_utils.diagnosis.summary import Fact, Summary
 from ...module_utils.kube_proxy.objects.cluster import read_cluster
 from ...module_utils.kube_proxy.versions import PROXY_VERSIONS
-from ...module_utils.probes.model import Connection, ProbeRequest, ProbeResponse, Trial
+from ...module_utils.probes.model import ARRIVED, LOST, Connection, ProbeRequest, ProbeResponse, Trial
 from ...module_utils.probes.trials import NO_POD
 from .addresses import OwnAddresses, enabled_pools
 from .evidence import Checked, Evidence
-from .measurement import MEASURED, NOT_MEASURED, PROBABLY_FAILS, UNCLEAR, WORKS, Measurement
-from .targets import choose_routes
+from .measurement import (
+    LOSSES,
+    MEASURED,
+    NOT_MEASURED,
+    PROBABLY_FAILS,
+    TO_SERVICE,
+    UNCLEAR,
+    UNTESTED,
+    WORKS,
+    Measurement,
+    PlacedLoss,
+)
+from .sample import Failure, Sample
+from .targets import Route, choose_routes, service_routes
 
 #: Seconds to wait for a reply in each round: trial, check, trial, check. TCP repeats its first packet after one.
 SECONDS = (1.5, 1.5, 2.5, 1.5)
@@ -39,6 +51,12 @@ class Survey:
                           "the cluster has no Node of this name"
                           for node in nodes if not self._networks.get(node)}
         self._evidence = [Evidence(route) for route in choose_routes(cluster, own, self._networks.keys())]
+        #: Those to a cluster IP are tried once, and followed if they fail.
+        self._to_services = [(Evidence(route), Trial(route.connections, is_for_service=True, from_node=from_node))
+                             for route in service_routes(cluster, own, self._networks.keys())
+                             for from_node in (False, True)]
+        self._nodes = cluster.nodes
+        self._sample: Sample | None = None
         self._seconds, self._round = seconds, -1
         self._trials: dict[str, list[tuple[Evidence, Trial]]] = {}
         self._incoming: dict[str, dict[Connection, None]] = {}
@@ -57,7 +75,20 @@ class Survey:
                 return {node: ProbeRequest([trial for _evidence, trial in self._trials.get(node, ())],
                                            list(self._incoming.get(node, ())), self._networks[node],
                                            self._seconds[self._round]) for node in (*self._trials, *self._incoming)}
-        return {}
+        if self._sample is None:
+            self._sample = Sample(list(self._failures()), self._nodes)
+            self._sample.pursuit.problems.update((node, "not in this run") for node in self._nodes
+                                                 if not self._takes_part(node))
+        requests = self._sample.pursuit.next_requests()
+        return {node: request for node, request in requests.items() if self._takes_part(node)}
+
+    def _failures(self) -> Iterator[Failure]:
+        for evidence in self._evidence:
+            if connection := evidence.failed_connection:
+                yield Failure(evidence.route, connection)
+        for evidence, _trial in self._to_services:
+            yield from (Failure(evidence.route, attempt.connection) for attempt in evidence.attempts
+                        if attempt.outcome in LOST)
 
     def _takes_part(self, node: str) -> bool:
         return node in self._networks and node not in self._problems
@@ -65,6 +96,9 @@ class Survey:
     def _plan_trials(self) -> None:
         for evidence in self._evidence:
             if self._takes_part(evidence.route.node) and (trial := evidence.next_trial()):
+                self._trials.setdefault(evidence.route.node, []).append((evidence, trial))
+        for evidence, trial in self._to_services:
+            if self._round == 0 and self._takes_part(evidence.route.node):
                 self._trials.setdefault(evidence.route.node, []).append((evidence, trial))
 
     def _plan_checks(self) -> None:
@@ -79,6 +113,9 @@ class Survey:
 
     def receive(self, responses: Mapping[str, ProbeResponse | str]) -> None:
         """Take the response of each node that had a request, or the reason why there is none."""
+        if self._sample:
+            self._sample.pursuit.receive(responses)
+            return
         self._problems.update((node, reason) for node, reason in responses.items() if isinstance(reason, str))
         answered = {node: response for node, response in responses.items() if not isinstance(response, str)}
         for node, response in answered.items():
@@ -105,7 +142,22 @@ class Survey:
         for node in {*self._networks, *self._problems} - summaries.keys():
             reason = NO_POD if node in with_routes else "no other node has a pod that is a ready TCP endpoint"
             summaries[node] = not_measured(self._problems.get(node, reason))
+        for route, topic, entry in self._further_results():
+            summaries[route.node].setdefault(topic, {}).setdefault(route.family, []).append(entry._asdict())
         return summaries
+
+    def _further_results(self) -> Iterator[tuple[Route, str, Measurement | PlacedLoss]]:
+        results = {}
+        for failure, placed in self._sample.results() if self._sample else ():
+            results[failure.route.node, failure.connection] = placed.result if placed else WORKS
+            if placed:
+                yield failure.route, LOSSES, placed
+        for evidence, _trial in self._to_services:
+            for connection, outcome, detail, _tcp_bytes in evidence.attempts:
+                result = WORKS if outcome in ARRIVED else UNTESTED
+                if outcome in LOST:
+                    result = results.get((evidence.route.node, connection), UNCLEAR)
+                yield evidence.route, TO_SERVICE, Measurement("", result, detail, connection.source, connection.target)
 
 
 def not_measured(reason: str) -> Summary:

@@ -7,6 +7,8 @@ from __future__ import annotations
 
 from bisect import bisect_left
 from collections.abc import Collection, Iterator, Mapping, Sequence
+from functools import partial
+from itertools import islice
 from typing import NamedTuple
 
 from ...module_utils.diagnosis.intent import usable_endpoints
@@ -20,7 +22,7 @@ from .addresses import OwnAddresses, is_forbidden
 #: For each node and family: other nodes, endpoints on each of them, and pods of the DNS whose nodes are asked.
 _MOST_PEERS, _MOST_ENDPOINTS, _MOST_DNS_PODS = 3, 6, 6
 #: MySQL locks a client out after some connections that do not log in.
-_SENSITIVE_PORTS = (3306,)
+SENSITIVE_PORTS = (3306,)
 
 
 class Route(NamedTuple):
@@ -28,11 +30,11 @@ class Route(NamedTuple):
 
     node: str
     family: str
-    #: Empty for the DNS.
+    #: Empty for the DNS and another cluster IP.
     peer: str
     #: Without a source.
     connections: Sequence[Connection]
-    #: For the DNS: its pods, each with its node.
+    #: For a cluster IP: its pods, each with its node.
     servers: Sequence[tuple[str, Connection]] = ()
 
 
@@ -80,7 +82,7 @@ def _endpoints_by_node(cluster: Cluster, own: OwnAddresses, family: str) -> Mapp
             if endpoint.ready and not endpoint.terminating and endpoint.node_name in cluster.nodes and (
                     len(by_node.get(endpoint.node_name, ())) < _MOST_ENDPOINTS and own.is_pod(endpoint.ip)):
                 connection = _connection(endpoint, TCP)
-                if connection.port not in _SENSITIVE_PORTS:
+                if connection.port not in SENSITIVE_PORTS:
                     by_node.setdefault(endpoint.node_name, {}).setdefault(endpoint.ip, connection)
     return {node: list(connections.values()) for node, connections in by_node.items()}
 
@@ -96,3 +98,29 @@ def _dns(cluster: Cluster, own: OwnAddresses, family: str) -> tuple[list[Connect
                 servers += [(endpoint.node_name, _connection(endpoint, DNS)) for endpoint in endpoints]
     # Each query can reach another pod.
     return (queries * MOST_ATTEMPTS)[:MOST_ATTEMPTS], sorted(set(servers))[:_MOST_DNS_PODS]
+
+
+def service_routes(cluster: Cluster, own: OwnAddresses, nodes: Collection[str]) -> Iterator[Route]:
+    """Yield for each node a TCP port of a cluster IP that leads only to pods; that of the DNS if there is one."""
+    for family in FAMILIES:
+        candidates = list(islice(_plain_services(cluster, own, family), 2))
+        for node in sorted(nodes):
+            # The way to another node shows more.
+            ordered = sorted(candidates, key=partial(_stays_on, node))
+            yield from (route._replace(node=node) for route in ordered[:1])
+
+
+def _stays_on(node: str, route: Route) -> bool:
+    return all(server_node == node for server_node, _server in route.servers)
+
+
+def _plain_services(cluster: Cluster, own: OwnAddresses, family: str) -> Iterator[Route]:
+    for port in sorted(cluster.ports[family], key=lambda port: not port.is_cluster_dns):
+        if port.key.protocol != TCP or port.internal_policy_local or is_forbidden(port.cluster_ip):
+            continue
+        servers = [(endpoint.node_name, _connection(endpoint, TCP))
+                   for endpoint in usable_endpoints(cluster.endpoints[family].get(port.key, ()))]
+        if servers and all(own.is_pod(server.address) and server.port not in SENSITIVE_PORTS for _, server in servers):
+            yield Route("", family, "", [Connection("", port.cluster_ip, port.port)], servers[:_MOST_DNS_PODS])
+            if port.is_cluster_dns:
+                return

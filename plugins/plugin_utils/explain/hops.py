@@ -21,6 +21,7 @@ from ...module_utils.diagnosis.view import REMOTE_POD, NodeView
 from ...module_utils.trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from ...module_utils.trace.model.packets import NEW, Branch, Packets
 from ...module_utils.trace.model.ranges import ANY, Ranges, intersect, only, only_interface, single, subtract
+from ...module_utils.trace.model.rules import DROP, REJECT
 from ...module_utils.trace.model.values import CLIENT_PORT, address_number, network_ranges, protocol_number
 from .between import Side, causes_between, side_of
 from .crossing import Departure, departure_of
@@ -217,4 +218,5 @@ def _visit(hop: Hop, has_open_fields: bool) -> Visit:
         branch.route.gateway if branch.route else "", branch.share, assumptions,
         [step for step in branch.all_steps() if not step.mismatch],
         [step for end in hop.exchange.later[:1] for step in end.branch.all_steps()],
-        coverage_of(hop, _leaves_cluster(hop)))
+        coverage_of(hop, _leaves_cluster(hop)),
+        stops_later=len(hop.exchange.later) > 1 and hop.exchange.last.verdict in (DROP, REJECT))

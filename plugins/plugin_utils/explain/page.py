@@ -11,6 +11,7 @@ from typing import NamedTuple
 from ...module_utils.diagnosis.cause import FAILS, WORKS
 from ..report.page.render import render_template
 from .answer import Answer
+from .observed_page import compare
 from .paths import Path, Problem, Visit, describe_step
 from .question import Question
 
@@ -33,6 +34,7 @@ def render_answer(question: Question, answer: Answer) -> str:
     """Return the page as HTML."""
     return render_template(
         "explain.html.j2", answer=answer, more=len(answer.paths[_MAX_PATHS:]),
+        comparisons=[compare(observed, answer.paths) for observed in answer.observed[:_MAX_PATHS]],
         paths=[(path, list(_boxes(question, path)), list(_rules(path))) for path in answer.paths[:_MAX_PATHS]])
 
 

@@ -41,6 +41,8 @@ class Visit(NamedTuple):
     reply_steps: Sequence[Step] = ()
     #: Whether each subject was checked. See ``diagnosis/coverage.py``.
     coverage: Mapping[str, bool] = {}
+    #: The node passes request and reply, and stops the packets after them. A handshake does not show that.
+    stops_later: bool = False
 
 
 class Path(NamedTuple):

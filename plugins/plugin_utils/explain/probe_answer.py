@@ -5,18 +5,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 
 from ...module_utils.diagnosis import coverage
 from ...module_utils.diagnosis.cause import FAILS, WORKS
 from ...module_utils.finding import BROKEN, Code, Finding
+from ...module_utils.messages import first_names
 from ...module_utils.probes import model
 from ...module_utils.probes.model import ANSWERED, ARRIVED, LOST, REFUSED, Sizes
+from ..connect import measurement
 from ..connect.findings import MEASURED_MTU
+from ..connect.judge import judge_sizes
 from .paths import Path
 from .probes import Probes
 from .question import Question
+from .watched import Watched
 
 ENDPOINT_FAILS = Code(
     "endpoint-fails", BROKEN, "only from `explain` with `nodenet_connect`: a real connection to an endpoint fails, "
@@ -24,11 +28,6 @@ ENDPOINT_FAILS = Code(
     "Check that the pod runs and listens on this port, then the network between the two nodes")
 _FAILURES = (*LOST, REFUSED)
 _PASSED = (model.FITS, model.REDUCED)
-_REMAINING = ("the listener: does the pod listen on the target port, and not only on 127.0.0.1?",
-              "the network between the nodes: firewalls, security groups, routes, source address checks",
-              "a full conntrack table, which metal.nodenet.verify reports",
-              "checksum offload of a tunnel: try ethtool -K DEVICE tx-checksum-ip-generic off",
-              "the MTU: it rarely stops a handshake, but it stops large packets after it")
 _MAX_NAMED = 5
 
 
@@ -46,14 +45,29 @@ class Proof:
                 self._paths.setdefault(target, []).append(path)
         self._attempts = {target: probes.attempts[target] for target in self._paths if target in probes.attempts}
         self._outcome = probes.frontend.outcome if probes.frontend else ""
+        self.watched = Watched(question, paths, probes.pursuit.paths if probes.pursuit else ())
         #: The Service works, but nothing else does: a policy can tell the two apart if the node masquerades.
         self._is_other_way = self._outcome == ANSWERED and all(
             attempt.outcome in LOST for attempt in self._attempts.values())
 
     @property
     def has_failed(self) -> bool:
-        """Whether the connection to the frontend has failed."""
-        return self._outcome in _FAILURES
+        """Whether a connection to the frontend has failed."""
+        return self._outcome in _FAILURES or bool(self.watched.failed)
+
+    @property
+    def has_answered(self) -> bool:
+        """Whether a connection to the frontend has worked."""
+        return self._outcome == ANSWERED or bool(self.watched.answered)
+
+    @property
+    def refutes_doubts(self) -> bool:
+        """Whether real connections have gone all the ways that the model takes for open or closed."""
+        reached = set(self.watched.reached)
+        if not self._question.source.node or not reached or len(self.watched.answered) < len(self.watched.paths):
+            return False
+        # Something else than an endpoint may have answered.
+        return not self.has_failed and set(self._paths) <= reached <= set(self._question.endpoints)
 
     @property
     def working(self) -> list[str]:
@@ -63,7 +77,8 @@ class Proof:
     @cached_property
     def _failing(self) -> list[str]:
         return [target for target, attempt in self._attempts.items() if attempt.outcome in _FAILURES
-                and not self._is_other_way and any(path.status != FAILS for path in self._paths[target])]
+                and not self._is_other_way and target not in self.watched.reached
+                and any(path.status != FAILS for path in self._paths[target])]
 
     @property
     def failing(self) -> list[str]:
@@ -78,11 +93,10 @@ class Proof:
         """Yield each endpoint that loses large packets, a text, and whether the connections send such packets."""
         for target in self._attempts:
             for direction, results in (("to", self._probes.forward), ("from", self._probes.back)):
-                sizes = results.get(target)
-                if sizes and sizes.outcome == model.VANISHED:
-                    yield target, (f"packets of {sizes.mtu} bytes {direction} {self._names[target]} vanish without an "
-                                   f"ICMP error. The path's MTU is smaller: {sizes.largest} bytes pass"), (
-                        not 0 < self._tcp_bytes(target) <= sizes.largest)
+                result, detail = judge_sizes(results.get(target, ()), self._tcp_bytes(target),
+                                             self._probes.echoes.get(target, ()))
+                if result not in (measurement.WORKS, measurement.UNTESTED):
+                    yield target, f"{direction} {self._names[target]}, {detail}", result != measurement.UNCLEAR
                     break
 
     @property
@@ -97,7 +111,7 @@ class Proof:
     def doubt(self) -> str:
         """Why large replies may vanish; empty if there is no sign of that."""
         for target in self._attempts:
-            sizes = self._probes.forward.get(target)
+            sizes = _last(self._probes.forward, target)
             if sizes and sizes.outcome in _PASSED and self._tcp_bytes(target) > sizes.largest and (
                     not self._has_way_back(target) and _outcome(self._probes.back, target) != model.VANISHED):
                 return (f"TCP uses packets of {self._tcp_bytes(target)} bytes, but the path's MTU is {sizes.largest}. "
@@ -137,14 +151,15 @@ class Proof:
 
     def lines(self, expected: bool | None) -> Iterator[tuple[str, str]]:
         """Yield labels and texts. ``expected``: whether the traces say that all connections work, or that none does."""
-        findings = self.findings()
+        # The place of a loss says more than that an endpoint fails.
+        findings = {finding: nodes for finding, nodes in self.findings().items()
+                    if finding.code != ENDPOINT_FAILS.name or not self.watched.by_loss}
         for finding, nodes in list(findings.items())[:_MAX_NAMED]:
             yield "Cause", f"{min(nodes)}: {finding.evidence} ({finding.code})"
         if len(findings) > _MAX_NAMED:
             yield "Cause", f"{len(findings) - _MAX_NAMED} more of these"
         yield from (("Fix", fix) for fix in dict.fromkeys(finding.fix for finding in findings))
-        yield from (("Warning", f"{text}. TCP stays below that size")
-                    for _target, text, is_hit in list(self._vanished())[:_MAX_NAMED] if not is_hit)
+        yield from (("Warning", text) for _target, text, is_hit in list(self._vanished())[:_MAX_NAMED] if not is_hit)
         if self.doubt and not expected:
             yield "Warning", self.doubt
         yield "Test", self._about_frontend(expected)
@@ -152,20 +167,26 @@ class Proof:
             yield "Test", text
         if text := self._about_sizes():
             yield "Test", text
-        if expected and (self._failing or self.has_failed):
-            outcomes = {self._attempts[target].outcome for target in self._failing} or {self._outcome}
-            yield from (("Check", text) for text in (_REMAINING[:1] if outcomes == {REFUSED} else _REMAINING))
+        if self._probes.pursuit:
+            yield from (("Test", f"{node} has not watched: {reason}")
+                        for node, reason in self._probes.pursuit.problems.items())
 
     def _about_frontend(self, expected: bool | None) -> str:
+        if self._probes.frontend is None and self.watched.paths:
+            return f"The client's connection: {self.watched.distinct[0].attempt.detail}."
         if self._probes.frontend is None:
             return f"No real connection was tried: {self._probes.problem}"
         text = f"Real connection: {self._probes.frontend.detail}."
+        if self.watched.failed and self._outcome not in _FAILURES:
+            return f"{text} Of {len(self.watched.paths)} that were watched, {len(self.watched.failed)} have failed."
         if self._outcome == model.IGNORED:
             return f"{text} That proves nothing, because UDP servers ignore unknown requests."
         if self._outcome == model.INTERCEPTED:
             return f"{text} That proves nothing, because a sidecar accepts each connection."
         if not self.has_failed and (self.loses_large_packets or self.doubt):
             return f"{text} A handshake has only small packets."
+        if not expected and self.refutes_doubts:
+            return f"{text} The packets overrule the prediction."
         if expected is None or (self.failing and not self.has_failed):
             return f"{text} Other connections can end differently."
         if (self._outcome in ARRIVED and not self.has_failed) == expected:
@@ -184,11 +205,11 @@ class Proof:
         untried = len(self._paths) - len(self._attempts)
         return " ".join(filter(None, [
             f"Endpoints that answer at their own address: {len(self.working)} of {len(self._attempts)}.",
-            f"Failed: {_some(failed)}." if failed else "",
+            f"Failed: {first_names(failed, _MAX_NAMED)}." if failed else "",
             f"{untried} more were not tried: too many, or not addresses of the cluster." if untried else ""]))
 
     def _about_sizes(self) -> str:
-        forward = {target: self._probes.forward[target] for target in self._attempts if target in self._probes.forward}
+        forward = {target: sizes for target in self._attempts if (sizes := _last(self._probes.forward, target))}
         if not forward or any(self._vanished()):
             return ""
         passed = [sizes.largest for sizes in forward.values() if sizes.outcome in _PASSED]
@@ -198,10 +219,10 @@ class Proof:
         return f"Packets of {min(passed)} bytes pass {way}."
 
 
-def _outcome(results: dict[str, Sizes], target: str) -> str:
-    return results[target].outcome if target in results else ""
+def _last(results: Mapping[str, Sequence[Sizes]], target: str) -> Sizes | None:
+    return next(reversed(results.get(target, ())), None)
 
 
-def _some(names: Iterable[str]) -> str:
-    listed = list(names)
-    return ", ".join(listed[:_MAX_NAMED]) + (f" and {len(listed) - _MAX_NAMED} more" if listed[_MAX_NAMED:] else "")
+def _outcome(results: Mapping[str, Sequence[Sizes]], target: str) -> str:
+    sizes = _last(results, target)
+    return sizes.outcome if sizes else ""

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import pickle
+import time
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from uuid import UUID, uuid4
@@ -16,9 +17,11 @@ from ...module_utils.kube_proxy.arguments import ProxyParams
 from ...module_utils.messages import short_repr
 from ...module_utils.netfilter.errors import NetfilterError
 from ...module_utils.node_state.state import NodeState
+from ...module_utils.probes.model import ProbeRequest, ProbeResponse
 from ..bundles.saves import find_node
 from ..files import write_private
 from ..report.results import results_folder
+from .client import client_lines
 from .follow import Follower
 from .probes import Probes
 
@@ -35,6 +38,9 @@ class Progress:
     dest: str | None
     #: By node: its packed response, or why it could not be read. A path can return to a node.
     responses: dict[str, str | Cause] = field(default_factory=dict)
+    #: The current round of watching: the requests that are left, and the responses, both by node.
+    requests: dict[str, ProbeRequest] = field(default_factory=dict)
+    results: dict[str, ProbeResponse | str] = field(default_factory=dict)
     name: str = field(default_factory=lambda: uuid4().hex)
 
     def save(self) -> None:
@@ -71,6 +77,34 @@ class Progress:
                     NOT_DIAGNOSED, "the node is not among the hosts of this run",
                     fix="Add it to the inventory and to --limit. If its host has another name, set node_name"))
         return unread
+
+    def watch(self, host_of: Callable[[str], str], show: Callable[[str], None]) -> dict[str, str]:
+        """Go on with the real connections when all nodes were read. Return the hosts that have a request, by node."""
+        if self.probes is None:
+            return {}
+        question = self.follower.question
+        pursuit = self.probes.pursuit or self.probes.pursue(question, self.follower.paths, self.max_nodes)
+        while not self.requests:
+            if self.results:
+                pursuit.receive(self.results)
+            if pursuit.awaits_client:
+                show("\n".join(client_lines(question, pursuit)))
+                time.sleep(pursuit.client_seconds)
+            requests = pursuit.next_requests()
+            self.results = {node: reason for position, node in enumerate(requests)
+                            if (reason := self._obstacle(node, position, host_of))}
+            self.requests = {node: request for node, request in requests.items() if node not in self.results}
+            if not requests:
+                break
+        return {node: host_of(node) for node in self.requests}
+
+    def _obstacle(self, node: str, position: int, host_of: Callable[[str], str]) -> str:
+        """Return why a node cannot watch; usually empty."""
+        if isinstance(self.responses.get(node), Cause):
+            return "the node could not be read"
+        if position >= self.max_nodes:
+            return f"nodenet_max_nodes is {self.max_nodes}"
+        return "" if host_of(node) else "the node is not among the hosts of this run"
 
     def _state(self, node: str) -> NodeState | Cause:
         """Return the state of a node that was saved or read, or why there is none."""

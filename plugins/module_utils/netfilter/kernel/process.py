@@ -14,7 +14,7 @@ import subprocess
 import tempfile
 import threading
 import time
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from functools import partial
 from typing import IO, Any, NoReturn
 
@@ -142,6 +142,29 @@ def start_detached(argv: Sequence[str], log: str) -> None:
                              env=dict(os.environ, LC_ALL="C", PATH=search_path()), start_new_session=True)
     except OSError as error:
         raise ToolError(f"{argv[0]} could not be started: {error}", argv) from None
+
+
+def run_detached(action: Callable[[], None], seconds: float, kept: Collection[int]) -> None:
+    """Run a function in a process that outlives this one, and that the kernel ends after some seconds.
+
+    ``kept``: the only file descriptors that it has. Any other could keep the session of Ansible open.
+    """
+    child = os.fork()
+    if child:
+        os.waitpid(child, 0)
+        return
+    try:
+        os.setsid()
+        if os.fork() == 0:
+            signal.signal(signal.SIGALRM, signal.SIG_DFL)
+            signal.setitimer(signal.ITIMER_REAL, seconds)
+            os.chdir("/")
+            null = os.open(os.devnull, os.O_RDWR)
+            for descriptor in set(map(int, os.listdir("/proc/self/fd"))).difference(kept):
+                os.dup2(null, descriptor)
+            action()
+    finally:
+        os._exit(0)
 
 
 def run_to_completion(action: Callable[[Callable[[str], None]], bool], log: Callable[[str], None]) -> bool:
