@@ -22,6 +22,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
     pack,
     unpack,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import listeners
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import run_in
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
@@ -205,10 +207,36 @@ def test_an_unused_port_beside_one_that_works_is_a_note(site):
     pytest.param(pod("web", ADDRESS, metadata={"deletionTimestamp": now()}), [], id="terminating"),
     pytest.param(pod("web", ADDRESS, ready=False), [], id="unready since"),
     pytest.param(pod("other", ADDRESS, namespace="shop"), [], id="address reused"),
-    pytest.param(WEB, ["broken"], id="settled")])
+    pytest.param(WEB, ["note"], id="idle")])
 def test_a_pod_without_any_listener(site, item, severities):
     site.apply(item or pod("web", ADDRESS, started=now()))
     assert [finding[1] for finding in site.audit()] == severities
+
+
+def test_an_idle_pod_may_have_the_sockets_of_a_client(site):
+    site.listen("0.0.0.0", 45000, socket.SOCK_DGRAM)
+    site.listen("127.0.0.1", 6060)
+    site.apply(WEB)
+    assert [finding[1] for finding in site.audit()] == ["note"]
+    assert site.explain().word == "no"
+
+
+def test_an_idle_pod_in_the_network_of_the_node(site):
+    site.listen("0.0.0.0", 22, host=site.node)
+    site.apply(pod("web", NODE, hostNetwork=True, ports=[{"containerPort": 8080}]), address=NODE)
+    assert [finding[1] for finding in site.audit()] == ["note"]
+
+
+@pytest.mark.parametrize(("protocol", "kind"), [("udp", socket.SOCK_DGRAM), ("tcp", socket.SOCK_STREAM)])
+def test_a_kernel_without_socket_diagnostics_gives_the_same_listeners(site, monkeypatch, protocol, kind):
+    for port, address in enumerate(("0.0.0.0", ADDRESS, "::", "::1", "::ffff:127.0.0.1"), 8080):
+        site.listen(address, port, kind)
+    with open(f"/run/netns/{site.pod.name}", "rb") as namespace:
+        expected = run_in(namespace.fileno(), listeners.node_listeners)
+        # No kernel has diagnostics for this number, so the refusal is real.
+        monkeypatch.setitem(listeners._PROTOCOLS, protocol, (253, listeners._PROTOCOLS[protocol][1]))
+        assert run_in(namespace.fileno(), listeners.node_listeners) == expected
+    assert len(expected) == 5
 
 
 def test_a_container_that_has_restarted_since_the_pods_were_read_may_be_starting(site):

@@ -165,10 +165,14 @@ def _parse_selection(item: Mapping[str, Any]) -> Selection | None:
     selector = labels_of(service, service.mapping(spec, "selector", "spec.selector"), "spec.selector")
     if not selector or spec.get("type") == "ExternalName":
         return None
+    is_headless = spec.get("clusterIP") == "None" or spec.get("clusterIPs") == ["None"]
     ports = []
     for port in service.mappings(spec, "ports", "spec.ports"):
         number, target = service.number(port, "port", "spec.ports[].port", 1, 65535), port.get("targetPort")
-        if not isinstance(target, str):
+        if is_headless:
+            # Clients connect to the pods themselves, so nothing translates the port.
+            target = number
+        elif not isinstance(target, str):
             target = service.number(port, "targetPort", "spec.ports[].targetPort", 1, 65535)
         ports.append(TargetPort(
             service.text(port, "name", "spec.ports[].name"), number,

@@ -167,3 +167,8 @@ def test_many_causes_make_few_findings():
         selecting({"app": f"app{at}"}, name=f"app{at}"), pod(f"app{at}", ready=False))]
     found = findings(*items)
     assert len(found) == 11 and sum(finding.total for finding in found) == 300
+
+
+def test_the_target_port_of_a_headless_service_does_not_matter():
+    assert findings(selecting({"app": "web"}, "peer"), WEB, WITHOUT_PORTS)
+    assert not findings(selecting({"app": "web"}, "peer", clusterIP="None"), WEB, WITHOUT_PORTS)

@@ -31,7 +31,7 @@ LOOPBACK_ONLY = Code(
     "Let the program listen on 0.0.0.0 or ::")
 NOT_LISTENING = Code(
     "not-listening", BROKEN, "nothing listens on the target port at the address of a ready pod. It is only a note if "
-    "the pod serves another port of the Service, or may still be starting",
+    "the pod serves another port of the Service, listens on no port at all, or may still be starting",
     "Set targetPort of the Service to the port of the program, or let the program listen on it at the pod's address")
 _MAX_PORTS = 8
 
@@ -54,6 +54,12 @@ class _Target(NamedTuple):
     def is_served(self) -> bool:
         """Whether a program accepts its connections."""
         return any(listener.accepts(self.address) for listener in self.on_port)
+
+    @property
+    def open_ports(self) -> list[tuple[int, str]]:
+        """Each port and protocol that is served at its address, without the random UDP ports of clients."""
+        return sorted({(listener.port, listener.protocol) for listener in self.sockets.listeners or ()
+                       if listener.accepts(self.address) and (listener.protocol == "tcp" or listener.port < 32768)})
 
     @property
     def has_program(self) -> bool:
@@ -88,11 +94,10 @@ def _cause(target: _Target, owner: str, what: str = "targetPort") -> Cause:
         family = "IPv6" if ":" in target.address else "IPv4"
         return Cause(NOT_LISTENING, f"{owner} listens on {port}, but not at its {family} address",
                      fix="Let the program listen on all addresses of the families that the Service has")
-    # The node has the sockets of many programs, and clients have UDP sockets with random ports.
-    others = sorted({(listener.port, listener.protocol) for listener in target.sockets.listeners or ()
-                     if listener.accepts(target.address) and (listener.protocol == "tcp" or listener.port < 32768)})
+    others = target.open_ports
     ports = ", ".join(f"{number}/{protocol}" for number, protocol in others[:_MAX_PORTS])
     more = " and more" if others[_MAX_PORTS:] else ""
+    # The node has the sockets of many programs.
     instead = "" if target.is_node else f". It listens on {ports or 'no port'}{more}"
     return Cause(NOT_LISTENING, f"{owner} does not listen on {port}{instead}")
 
@@ -114,6 +119,8 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
         cause = _cause(target, "a pod with hostNetwork" if target.is_node else "a pod")
         doubt = "" if cause.code == LOOPBACK_ONLY else _doubt(target, pods, (
             not port.is_essential and not target.on_port and (*port.key[:2], target.address) in served))
+        if not doubt and _may_be_idle(port, target, pods):
+            doubt = "It may be idle on purpose"
         finding = cause.finding([port.name])
         if pods or target.has_program:
             yield finding._replace(severity=NOTE, evidence=f"{finding.evidence}. {doubt}") if doubt else finding
@@ -157,6 +164,18 @@ def _doubt(target: _Target, pods: Sequence[Pod], serves_other_port: bool) -> str
     declared = [target._replace(protocol=port.protocol, port=port.port) for pod in pods for port in pod.ports]
     # A pod that listens on all the ports that it declares has finished its start.
     return "" if declared and all(other.is_served for other in declared) else "It may still be starting"
+
+
+def _may_be_idle(port: ServicePort, target: _Target, pods: Sequence[Pod]) -> bool:
+    """Return whether a pod serves nothing, like a standby or a program that waits for its configuration."""
+    if port.is_essential or target.on_port:
+        return False
+    if not target.is_node:
+        return not target.open_ports
+    # Among the sockets of the node, only the ports that a pod declares are known to be its own.
+    declared_by_pod = [{(declared.port, declared.protocol) for declared in pod.ports} for pod in pods]
+    return any(ports.isdisjoint(target.open_ports) for ports in declared_by_pod
+               if (target.port, target.protocol) in ports)
 
 
 def _is_redirected(view: NodeView, target: _Target) -> bool:

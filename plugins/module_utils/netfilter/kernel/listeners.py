@@ -10,6 +10,7 @@ import re
 import socket
 import struct
 import time
+from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
 from typing import NamedTuple
@@ -67,21 +68,44 @@ def _read_pod(pids: dict[int, list[str]], deadline: float, namespace: int, addre
 def _listeners(most: int) -> list[Listener] | None:
     listeners: set[Listener] = set()
     try:
-        with Netlink(_NETLINK_SOCK_DIAG) as kernel:
-            for protocol, (number, state) in _PROTOCOLS.items():
-                for family in (socket.AF_INET, socket.AF_INET6):
-                    request = struct.pack("=BBxxI48x", family, number, 1 << state)
-                    listeners.update(map(partial(_listener, protocol), kernel.dump(_SOCK_DIAG_BY_FAMILY, request)))
+        for protocol in _PROTOCOLS:
+            try:
+                listeners.update(_from_netlink(protocol))
+            except OSError:
+                # The diagnostics of each protocol are an option of the kernel.
+                listeners.update(_from_proc(protocol))
     except OSError:
         return None
     return sorted(listeners) if len(listeners) <= most else None
 
 
-def _listener(protocol: str, message: bytes) -> Listener:
-    port, packed = int.from_bytes(message[4:6], "big"), message[8:24]
-    if message[0] == socket.AF_INET or packed.startswith(_MAPPED_PREFIX):
-        return Listener(protocol, port, socket.inet_ntoa(packed[:4] if message[0] == socket.AF_INET else packed[12:]))
-    only_ipv6 = dict(attributes(message, _DIAG_MESSAGE_SIZE)).get(_INET_DIAG_SKV6ONLY) == b"\1"
+def _from_netlink(protocol: str) -> Iterator[Listener]:
+    number, state = _PROTOCOLS[protocol]
+    with Netlink(_NETLINK_SOCK_DIAG) as kernel:
+        for family, size in ((socket.AF_INET, 4), (socket.AF_INET6, 16)):
+            for message in kernel.dump(_SOCK_DIAG_BY_FAMILY, struct.pack("=BBxxI48x", family, number, 1 << state)):
+                only_ipv6 = dict(attributes(message, _DIAG_MESSAGE_SIZE)).get(_INET_DIAG_SKV6ONLY) == b"\1"
+                yield _listener(protocol, int.from_bytes(message[4:6], "big"), message[8:8 + size], only_ipv6)
+
+
+def _from_proc(protocol: str) -> Iterator[Listener]:
+    """Read the slower files. They do not show IPV6_V6ONLY, so a socket at ``::`` counts for both families."""
+    _number, listening = _PROTOCOLS[protocol]
+    rows = _read(f"/proc/thread-self/net/{protocol}").splitlines()[1:]
+    with suppress(FileNotFoundError):
+        rows += _read(f"/proc/thread-self/net/{protocol}6").splitlines()[1:]
+    for row in rows:
+        _slot, local, _remote, state, _rest = row.split(None, 4)
+        if int(state, 16) == listening:
+            address, port = local.split(":")
+            packed = b"".join(struct.pack("=I", int(address[at:at + 8], 16)) for at in range(0, len(address), 8))
+            yield _listener(protocol, int(port, 16), packed, only_ipv6=False)
+
+
+def _listener(protocol: str, port: int, packed: bytes, only_ipv6: bool) -> Listener:
+    packed = packed.removeprefix(_MAPPED_PREFIX)
+    if len(packed) == 4:
+        return Listener(protocol, port, socket.inet_ntoa(packed))
     return Listener(protocol, port, socket.inet_ntop(socket.AF_INET6, packed), not any(packed) and not only_ipv6)
 
 
