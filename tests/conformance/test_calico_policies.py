@@ -54,6 +54,10 @@ class Recording:
         answer = explain(self.items, lambda node: SavedState(str(self.folder / node)), source, destination)
         return answer.word, {finding.code: finding.evidence for finding in answer.findings}
 
+    def finding_of(self, code, source, destination):
+        answer = explain(self.items, lambda node: SavedState(str(self.folder / node)), source, destination)
+        return next(finding for finding in answer.findings if finding.code == code)
+
 
 @pytest.fixture
 def recorded(tmp_path):
@@ -72,7 +76,8 @@ def test_an_intended_denial_is_a_note_with_the_name_of_the_policy(recorded, stat
     word, causes = cluster.explain("shop/cart-1", DB)
     assert (word, causes["network-policy"]) == ("no", (
         "a network policy stops the request: no policy allows this ingress to the pod shop/db-3, which is selected by "
-        "NetworkPolicy shop/db-from-api. The policy saw the source address 10.244.1.20"))
+        "NetworkPolicy shop/db-from-api. The policy saw the destination 10.244.3.10:5432/tcp and the source address "
+        "10.244.1.20"))
 
 
 @pytest.mark.parametrize("state", ["healthy", "healthy-nftables"])
@@ -80,7 +85,7 @@ def test_a_rule_that_denies_and_a_host_endpoint_are_named(recorded, state):
     cluster = recorded(state)
     assert "GlobalNetworkPolicy no-mail-from-tools denies egress from the pod default/tool-1" in cluster.explain(
         "default/tool-1", "198.51.100.10:25")[1]["network-policy"]
-    assert "ingress to the host endpoint eth0, which is selected by GlobalNetworkPolicy node-firewall" in (
+    assert "host endpoint eth0 (HostEndpoint node3-eth0), which is selected by GlobalNetworkPolicy node-firewall" in (
         cluster.explain("192.0.2.50", "192.0.2.13:8080")[1]["network-policy"])
 
 
@@ -106,12 +111,63 @@ def test_all_policies_that_select_the_pod_are_named_also_in_a_group(recorded):
 
 def test_the_source_that_a_policy_saw_is_explained(recorded):
     cluster = recorded("o03-pod-cidr-but-masqueraded")
-    assert "shop/api-from-pods. The policy saw the source address 192.0.2.11, because node1 has masqueraded the pod " \
+    assert "shop/api-from-pods. The policy saw the destination 10.244.2.11:8080/tcp (translated from " \
+           "192.0.2.12:30081/tcp) and the source address 192.0.2.11, because node1 has masqueraded the pod " \
            "shop/cart-1" in cluster.explain("shop/cart-1", "192.0.2.12:30081")[1]["network-policy"]
     assert "192.0.2.50, because kube-proxy masquerades only after the policy" in cluster.explain(
         "192.0.2.50", "192.0.2.12:30081")[1]["network-policy"]
     assert [finding["subject"] for finding in cluster.denials("node2") if "masquerades" in finding["evidence"]] == [
         ["NetworkPolicy shop/api-from-pods (ingress)"]]
+
+
+def test_a_node_connects_from_the_address_of_its_tunnel(recorded):
+    finding = recorded("healthy").finding_of("network-policy", "node1", "10.244.3.10:5432")
+    assert "source address 10.244.1.0, because node1 uses its address on vxlan.calico" in finding.evidence
+    assert "Allow the source 10.244.1.0" in finding.fix
+
+
+# --- tiers and host endpoints ---
+
+@pytest.mark.parametrize(("tier", "advice"), [
+    ("kube-admin", "A NetworkPolicy cannot override the tier kube-admin"),
+    ("security", "in ClusterNetworkPolicy no-cart-to-db, before the rule that denies it"),
+    ("kube-baseline", "in an ingress rule of a NetworkPolicy")])
+def test_the_advice_depends_on_the_tier(recorded, tier, advice):
+    cluster = recorded("p04-admin-deny")
+    cluster.replace("node3.iptables-save", "kube-admin", tier)
+    finding = cluster.finding_of("network-policy", "shop/cart-1", DB)
+    assert f": ClusterNetworkPolicy no-cart-to-db (tier {tier}) denies" in finding.evidence
+    assert advice in finding.fix
+    assert cluster.alarms("node3") == {}
+
+
+@pytest.mark.parametrize(("state", "file"), [("healthy", "node3.iptables-save"), ("healthy-nftables", "node3.nft.gz")])
+def test_the_end_of_another_tier_needs_a_rule_in_that_tier(recorded, state, file):
+    cluster = recorded(state)
+    cluster.replace(file, "tier default", "tier security")
+    assert "of the tier security, or add a Pass rule" in cluster.finding_of("network-policy", "shop/cart-1", DB).fix
+
+
+def test_a_host_policy_that_closes_the_dns_pods_is_broken(recorded):
+    (finding,) = recorded("p01-host-policy-cuts-dns").alarms("node2").values()
+    assert (finding["code"], finding["severity"]) == ("dns-down", "broken")
+    assert "GlobalNetworkPolicy node-firewall (applyOnForward, host endpoint eth0)" in finding["evidence"]
+    assert "A NetworkPolicy does not apply" in finding["fix"]
+
+
+def test_an_untracked_policy_is_named(recorded):
+    cluster = recorded("p02-do-not-track-hits-pods")
+    (finding,) = cluster.alarms("node3").values()
+    assert "GlobalNetworkPolicy fast-sql (doNotTrack, host endpoint eth0)" in finding["evidence"]
+    assert cluster.explain("shop/api-2", DB)[1]["untracked"] == finding["evidence"]
+
+
+@pytest.mark.parametrize("suffix", ["sysctl", "ip-route.json"])
+def test_without_routes_the_policy_of_another_pod_is_not_blamed(recorded, suffix):
+    cluster = recorded("healthy")
+    for path in cluster.folder.glob(f"*.{suffix}"):
+        path.unlink()
+    assert not {"dns-denied", "dns-down"} & {*cluster.explain("shop/db-3", DNS)[1], *cluster.alarms("node3")}
 
 
 # --- the DNS ---

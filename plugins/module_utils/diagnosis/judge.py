@@ -22,8 +22,7 @@ from .clients import NODE_ITSELF, OTHER_NODES, OUTSIDE
 from .drops import BLOCKED, LINK_DOWN, NO_ROUTE, UNTRACKED, drop_of
 from .frontends import CLUSTER_IP, EXTERNAL_KINDS, NODE_PORT
 from .intent import RESTRICTED, Intent, endpoint_of
-from .policies.calico_drops import calico_drop
-from .policies.denial import denied, is_policy_engine
+from .policies.denial import engine_cause, untracking_policy
 from .proxy_rules import REDIRECTED, undelivered, unknown_translation, unmasqueraded
 from .view import OTHER_HOST, REMOTE_POD, NodeView
 
@@ -89,11 +88,10 @@ def _failure(exchange: Exchange, view: NodeView | None, may_be_intended: bool,
              is_essential: bool = False) -> Cause | None:
     if exchange.works:
         return None
-    cause, step = drop_of(exchange), exchange.deciding_step
+    cause = drop_of(exchange)
     if exchange.last.verdict == rules.UNKNOWN:
         return cause._replace(code=UNCERTAIN, outcome=UNKNOWN)
-    if cause.code == BLOCKED and is_policy_engine(step):
-        cause = calico_drop(cause, view, exchange, is_essential) or denied(cause, view, exchange)
+    cause = engine_cause(cause, view, exchange, is_essential) or cause
     if may_be_intended and cause.code in (BLOCKED, NO_ROUTE, LINK_DOWN):
         return cause._replace(code=RESTRICTED, fix=LINK_DOWN.fix if cause.code == LINK_DOWN else cause.fix)
     return cause
@@ -129,7 +127,8 @@ def _wrong_destination(branch: Branch, intent: Intent, steps: Sequence[Step], fo
     for step in steps:
         has_met_services = has_met_services or (step.target == "KUBE-SERVICES" and _is_nat_of_proxy(view, step))
         if step.effect == rules.NOTRACK and not branch.is_tracked and step in foreign:
-            return Cause(UNTRACKED, "requests are untracked and not translated", step, "because of")
+            return (untracking_policy(view, steps, "requests are not translated")
+                    or Cause(UNTRACKED, "requests are untracked and not translated", step, "because of"))
         if step.hook != "POSTROUTING" and not has_met_services and _ends_nat(view, step) and step in foreign:
             return Cause(DIVERTED if kind == CLUSTER_IP else RESTRICTED, "requests are not translated", step,
                          "because of")

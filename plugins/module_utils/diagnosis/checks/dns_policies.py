@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds network policies that cut pods off the DNS of the cluster.
+"""Finds network policies that cut pods off the DNS of the cluster, or off all other nodes.
 
 Single pods can be isolated on purpose, so that is a warning. Nobody means to take the DNS from all pods.
 """
@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from ...finding import WARNING, Code, Finding
 from ...trace.evaluate.connection import Exchange, arrival_interface, connect
 from ...trace.evaluate.rule_set import RuleSet
-from ...trace.model.packets import Branch
+from ...trace.model.packets import Branch, Step
 from ...trace.model.ranges import ANY, interface_names, intersect, single, subtract, union
 from ...trace.model.values import network_ranges
 from ..cause import WORKS, Cause
@@ -21,8 +21,11 @@ from ..check import Check, Hop
 from ..clients import Client
 from ..frontends import CLUSTER_IP
 from ..judge import judge
+from ..networks.all_engines import ENGINES
+from ..networks.engine import INGRESS, Denial
 from ..policies.calico_pods import LocalPod, calico_name, calico_tables, local_pods
-from ..policies.denial import INGRESS, NETWORK_POLICY, Denial, denial_of, is_policy_engine
+from ..policies.denial import NETWORK_POLICY, denial_of, is_policy_engine, with_labels
+from ..policies.host_endpoints import isolating_policies
 from ..view import LOCAL_POD, Delivery, NodeView
 from .cluster_dns import DNS_DOWN
 from .felix_chains import UPLINK, forward_drop
@@ -33,12 +36,19 @@ DNS_DENIED = Code("dns-denied", WARNING, "a network policy keeps some pods from 
 _FIX_FOR_ALL = "Allow UDP and TCP port 53 from all pods to the DNS pods, or exclude these from the policy"
 #: The number of DNS pods that each pod tries, and of pods of other nodes that try a DNS pod of this one.
 _MOST_SERVERS, _MOST_REMOTE_PODS = 3, 50
-_POLICY_CHAINS = ("cali-pi-", "cali-po-", "filter-cali-pi-", "filter-cali-po-", "KUBE-POD-FW")
+_POLICY_CHAINS = tuple(prefix for engine in ENGINES for prefix in engine.policy_chains)
 #: Each server with the rules that lead to it.
 _Servers = Sequence[tuple[Delivery, RuleSet]]
 
 
 def _of_family(view: NodeView) -> Iterator[Finding]:
+    findings = list(_of_dns(view))
+    yield from findings
+    if all(finding.code != DNS_DOWN.name for finding in findings):
+        yield from isolating_policies(view)
+
+
+def _of_dns(view: NodeView) -> Iterator[Finding]:
     deliveries = [delivery for delivery in view.deliveries if delivery.port.is_cluster_dns
                   and (delivery.frontend_kind, delivery.port.key.protocol) == (CLUSTER_IP, "udp")]
     is_changing = any(view.is_changing(delivery.port) for delivery in deliveries)
@@ -80,6 +90,9 @@ def _from_local_pods(view: NodeView, servers: _Servers, own: set[str]) -> Iterat
     # The policies of one namespace, or of a node that has only one, can be meant that way.
     is_total = len(denials) == len(pods) and len(namespaces) > 1 and all(
         any("/" not in policy for policy in denial.policies) for _local, denial in denials)
+    if len(denials) == len(pods) and all(denial.host_interface for _local, denial in denials):
+        # A policy for the node is not meant for the pods of one namespace.
+        is_total = True
     for local, denial in denials:
         yield _cause(denial, "no pod of this node" if is_total else "").finding([local.title])
 
@@ -106,7 +119,9 @@ def _denied_way(view: NodeView, rules: RuleSet, client: Client, destination: tup
     """Return one way of a query, if policies deny all."""
     exchanges = connect(rules, Branch(client.packets("udp", *destination)), False)
     causes = (judge(exchange, view=view) for exchange in exchanges)
-    return exchanges[0] if all(cause and cause.code == NETWORK_POLICY for cause in causes) else None
+    if not all(cause and cause.code == NETWORK_POLICY for cause in causes):
+        return None
+    return next((exchange for exchange in exchanges if not denial_of(view, exchange).is_guess), None)
 
 
 def _from_other_nodes(view: NodeView, delivery: Delivery, rules: RuleSet) -> Iterator[Finding]:
@@ -118,42 +133,66 @@ def _from_other_nodes(view: NodeView, delivery: Delivery, rules: RuleSet) -> Ite
         source = single(other.values[2])
         client = Client(source, arrival_interface(rules, source))
         exchange = _denied_way(view, rules, client, delivery.values[2:]) if client.interface != ANY else None
-        if exchange and _denies_all_pods(view, exchange):
-            yield _cause(denial_of(view, exchange), "no pod").finding([delivery.port.name])
+        if exchange and (all_pods := _all_denied_pods(view, exchange)):
+            yield _cause(denial_of(view, exchange), all_pods).finding([delivery.port.name])
             return
         if exchange:
             yield _cause(denial_of(view, exchange)).finding([f"the pods of {other.port.name}"])
 
 
-def _denies_all_pods(view: NodeView, exchange: Exchange) -> bool:
-    """Return whether the DNS pod at which a query has ended accepts no pod at all."""
-    packets = exchange.last.branch.packets
+def _all_denied_pods(view: NodeView, exchange: Exchange) -> str:
+    """Return words such as ``no pod`` if the endpoint at which a query has ended accepts none; otherwise nothing."""
+    packets, denial, deciding = exchange.last.branch.packets, denial_of(view, exchange), exchange.deciding_step
     sources = subtract(view.pod_networks or ANY, union([packets.destination, view.hosts]))
-    if denial_of(view, exchange).direction != INGRESS or not sources:
-        return False
-    step = forward_drop(view, exchange.deciding_step.table, packets._replace(source=sources, in_interface=UPLINK))
-    return bool(step and is_policy_engine(step))
+    if denial.direction != INGRESS or not sources:
+        return ""
+    if denial.host_interface:
+        step = forward_drop(view, deciding.table, packets._replace(source=sources), _hook_of(view, deciding))
+        words = "no pod of another node"
+    else:
+        step = forward_drop(view, deciding.table, packets._replace(source=sources, in_interface=UPLINK))
+        words = "no pod"
+    return words if step and is_policy_engine(step) else ""
+
+
+def _hook_of(view: NodeView, step: Step) -> str:
+    """Return the hook of a step. In nftables, its base chain can have any name."""
+    return next((hook for hook, bases in view.rules.hooks.items() for base in bases
+                 if (base.table, base.name) == (step.table, step.hook)), step.hook)
 
 
 def _cause(denial: Denial, all_pods: str = "") -> Cause:
     """``all_pods``: such as ``no pod``, if the denial is an outage."""
-    names = " and ".join(denial.policies) or "a network policy"
+    names = with_labels(" and ".join(denial.policies) or "a network policy", denial.labels)
     direction = "ingress to the DNS pods" if denial.direction == INGRESS else "egress to the DNS pods"
     how = f"{names} denies {direction}" if denial.is_explicit else (
         f"{names} {'allow' if denial.policies[1:] else 'allows'} no {direction}")
+    fix = ""
+    if denial.host_interface:
+        fix = f"Allow the networks of the pods, at least to UDP and TCP port 53, {denial.where_to_allow}"
+    elif denial.where_to_allow:
+        fix = f"Allow UDP and TCP port 53 to the DNS pods {denial.where_to_allow}"
     if all_pods:
-        return Cause(DNS_DOWN, f"{how}, so {all_pods} can resolve names", outcome=WORKS, fix=_FIX_FOR_ALL)
-    return Cause(DNS_DENIED, f"{how}, so some pods cannot resolve names", outcome=WORKS)
+        # Other nodes can have DNS pods, and need not have this policy.
+        where = " on this node" if denial.host_interface and denial.direction == INGRESS else ""
+        return Cause(DNS_DOWN, f"{how}, so {all_pods} can resolve names{where}", outcome=WORKS, fix=fix or _FIX_FOR_ALL)
+    return Cause(DNS_DENIED, f"{how}, so some pods cannot resolve names", outcome=WORKS, fix=fix)
 
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:
     """Add the code of the audit. The judge names the policy that stops this connection."""
     port = hop.intent.port
-    if port and port.is_cluster_dns and hop.source_node and not hop.exchange.works:
-        cause = judge(hop.exchange, hop.intent)
-        if cause and cause.code == NETWORK_POLICY and not lacking_set(hop):
-            all_pods = "no pod" if _denies_all_pods(hop.view, hop.exchange) else ""
-            yield _cause(denial_of(hop.view, hop.exchange), all_pods)
+    is_query_of_cluster = port and port.is_cluster_dns and hop.source_node
+    if not is_query_of_cluster or hop.exchange.works:
+        return
+    cause = judge(hop.exchange, hop.intent)
+    if cause is None or cause.code != NETWORK_POLICY:
+        return
+    denial = denial_of(hop.view, hop.exchange)
+    if denial.is_guess:
+        return
+    if not lacking_set(hop):
+        yield _cause(denial, _all_denied_pods(hop.view, hop.exchange))
 
 
 def _has_policies(view: NodeView) -> bool:

@@ -16,11 +16,17 @@ from ...felix.options import DISABLED
 from ...felix.service_loops.objects import read_bgp_configuration
 from ...finding import NOTE, WARNING, Code, Finding
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
-from ...trace.model.ranges import intersect
-from ..cause import WORKS, Cause
+from ...netfilter.model import IPV4, IPV6
+from ...trace.evaluate.connection import connect
+from ...trace.model.packets import Branch
+from ...trace.model.ranges import ANY, intersect, single
+from ...trace.model.values import address_number
+from ..cause import FAILS, WORKS, Cause
 from ..check import Check, Hop
+from ..clients import Client
 from ..frontends import UNUSED_IP
 from ..intent import NO_ENDPOINTS
+from ..judge import judge
 from ..policies.calico_drops import blocked_range
 from ..policies.calico_pods import calico_name, calico_tables
 from ..view import NodeView
@@ -31,6 +37,7 @@ FELIX_UNHEALTHY = Code(
 SERVICE_LOOP = Code(
     "service-loop", NOTE, "Calico advertises a range for services, and does not block its unused addresses",
     "Set serviceLoopPrevention to Drop or Reject in the FelixConfiguration")
+_LOCALHOST = {IPV4: "127.0.0.1", IPV6: "::1"}
 
 
 def _health(view: NodeView) -> Iterator[Cause]:
@@ -44,8 +51,22 @@ def _health(view: NodeView) -> Iterator[Cause]:
     texts = {SILENT: f"Felix does not answer on its health port {port}, so it probably hangs",
              NOT_READY: f"Felix reports that it is not ready{': ' if components else ''}{', '.join(components)}",
              CLOSED: f"calico-node runs, but Felix's health port {port} is closed" if is_port_certain else ""}
-    if texts.get(outcome):
+    if not texts.get(outcome):
+        return
+    drop = None if outcome == NOT_READY else _loopback_drop(view, port)
+    if drop:
+        yield Cause(FELIX_UNHEALTHY, f"Felix's health port {port} cannot be asked, because {drop.evidence}",
+                    outcome=WORKS, fix=f"The probes of calico-node need this port. {drop.fix or drop.code.fix}")
+    else:
         yield Cause(FELIX_UNHEALTHY, texts[outcome], outcome=WORKS)
+
+
+def _loopback_drop(view: NodeView, port: int) -> Cause | None:
+    """Return what keeps the node from one of its own ports on localhost; None if a connection may pass."""
+    address = address_number(_LOCALHOST[view.family])
+    packets = Client(single(address), ANY).packets("tcp", address, port)
+    causes = [judge(exchange, view=view) for exchange in connect(view.rules, Branch(packets), True)]
+    return causes[0] if all(cause and cause.outcome == FAILS for cause in causes) else None
 
 
 def _unblocked_ranges(view: NodeView) -> list[str]:
@@ -62,7 +83,9 @@ def _loop(ranges: list[str]) -> Cause:
 
 
 def _of_family(view: NodeView) -> Iterator[Finding]:
-    yield from (cause.finding() for cause in _health(view))
+    # One Felix serves both families, and is asked with IPv4 first.
+    if view.family == IPV4 or not view.cluster.ports[IPV4]:
+        yield from (cause.finding() for cause in _health(view))
     if ranges := _unblocked_ranges(view):
         yield _loop(ranges).finding()
 

@@ -20,9 +20,11 @@ from ...trace.model.values import address_number
 from ..cause import Cause
 from ..check import Check, Hop
 from ..judge import judge
+from ..networks.engine import INGRESS
 from ..policies.calico_pods import calico_tables, local_pods, stable_endpoints
-from ..policies.denial import INGRESS, NETWORK_POLICY, address_in, denial_of
+from ..policies.denial import NETWORK_POLICY, denial_of
 from ..policies.peers import Peer, labels_of, peers_of
+from ..policies.titles import address_in
 from ..view import NodeView
 
 SET_LACKS_POD = Code(
@@ -110,19 +112,44 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
     cause = None if hop.exchange.works else judge(hop.exchange, hop.intent)
     if cause is None or cause.code != NETWORK_POLICY or cause.in_reply or hop.exchange.request.branch.assumptions:
         return
+    denial = denial_of(hop.view, hop.exchange)
+    if denial.is_guess:
+        return
     if lacking := lacking_set(hop):
         yield lacking
-    elif denial_of(hop.view, hop.exchange).direction == INGRESS and (
-            remark := _about_source(hop, address_in(hop.view, hop.exchange.last.branch.packets.source))):
-        yield cause._replace(text=cause.text + remark)
+        return
+    seen = address_in(hop.view, hop.exchange.last.branch.packets.source)
+    if denial.direction != INGRESS or not seen:
+        return
+    cause_with_source = cause._replace(text=cause.text + _about_source(hop, seen))
+    if _is_tunnel_address(hop, seen):
+        yield cause_with_source._replace(fix=f"{cause.fix}. Allow the source {seen}, and the address that each other "
+                                             "node has in the pod network")
+    elif cause_with_source != cause:
+        yield cause_with_source
+
+
+def _is_tunnel_address(hop: Hop, address: str) -> bool:
+    """Return whether the previous node has an address of the pod network on the link to this node."""
+    link = hop.sender.link if hop.sender else None
+    if link is None or not contains(hop.view.pod_networks, address_number(address)):
+        return False
+    return any(text.partition("/")[0] == address for text in link.addresses)
 
 
 def _about_source(hop: Hop, seen: str) -> str:
     """Return why the source address is not the one that the author of a policy expects."""
     pod, view = hop.source_pod, hop.view
-    is_of_cluster = intersect(hop.sent.source, union([view.node_addresses, view.pod_networks]))
-    if hop.sender and seen and (seen not in pod.addresses if pod else is_of_cluster and not hop.source_node):
-        return f", because {hop.sender.node} has masqueraded {'the pod ' + pod.title if pod else 'the client'}"
+    if hop.sender:
+        is_ordinary_pod = pod is not None and not pod.is_host_network
+        if not is_ordinary_pod and _is_tunnel_address(hop, seen):
+            return (f", because {hop.sender.node} uses its address on {hop.sender.interface} for its own connections "
+                    "to pods, and for those that it masquerades")
+        if pod:
+            return "" if seen in pod.addresses else f", because {hop.sender.node} has masqueraded the pod {pod.title}"
+        is_of_cluster = intersect(hop.sent.source, union([view.node_addresses, view.pod_networks]))
+        if is_of_cluster and not hop.source_node:
+            return f", because {hop.sender.node} has masqueraded the client"
     if hop.sender is None and not hop.source_node and hop.exchange.last.branch.mark & 1 << view.options.masquerade_bit:
         return (", because kube-proxy masquerades only after the policy has decided. Through another node, it would "
                 "see an address of that node")

@@ -16,8 +16,9 @@ from ...trace.model.ranges import only_interface
 from ..cause import UNCERTAIN, UNKNOWN, Cause
 from ..intent import RESTRICTED
 from ..view import NodeView
+from .calico_comments import endpoint_chain, policy_chain, read_denial
 from .calico_pods import calico_name, is_due, live_table, local_pods
-from .denial import address_in, denial_of, endpoint_chain, policy_chain
+from .titles import address_in
 
 POD_NOT_PROGRAMMED = Code(
     "pod-not-programmed", BROKEN, "Felix has written no chains for a pod, so Calico drops all its packets",
@@ -37,14 +38,12 @@ _FIXED_RULES = ("encapped packets", "--ctstate INVALID", "ct state invalid", "ad
 
 
 def calico_drop(drop: Cause, view: NodeView | None, exchange: Exchange, is_essential: bool) -> Cause | None:
-    """Return the cause of a drop in a chain of Calico; None if a policy has decided, or another program.
+    """Return the cause of a drop in a chain of Calico; None if a policy has decided.
 
     ``drop``: the result of ``drop_of``. ``is_essential``: each pod needs this connection.
     """
     step = exchange.deciding_step
     chain = calico_name(step.chain)
-    if not chain:
-        return None
     if view and (old := old_chains(view, step)):
         return old._replace(in_reply=drop.in_reply)
     if dispatch_chain(chain):
@@ -60,12 +59,28 @@ def calico_drop(drop: Cause, view: NodeView | None, exchange: Exchange, is_essen
     if "from non-" in step.rule:
         return drop._replace(fix="Felix accepts tunnel packets only from the addresses that Calico has for the nodes. "
                                  "Check the Node's annotation projectcalico.org/IPv4Address, and calico-node here")
-    if chain.startswith(("cali-pri-", "cali-pro-")) or (
-            "no profiles matched" in step.rule and view and not denial_of(view, exchange).policies):
-        return drop._replace(code=RESTRICTED, fix="No policy selects this endpoint, and no profile allows the "
-                                                  "connection. Allow it in a policy, unless that is intended")
+    if by_profile := _without_policy(drop, view, exchange):
+        return by_profile
     is_of_policies = policy_chain(chain) or endpoint_chain(chain)
     return None if is_of_policies and not any(text in step.rule for text in _FIXED_RULES) else drop
+
+
+def _without_policy(drop: Cause, view: NodeView | None, exchange: Exchange) -> Cause | None:
+    """Return a cause if the profiles of an endpoint have decided."""
+    step, branch = exchange.deciding_step, exchange.last.branch
+    cause = drop._replace(code=RESTRICTED, fix="No policy selects this endpoint, and no profile allows the "
+                                               "connection. Allow it in a policy, unless that is intended")
+    if calico_name(step.chain).startswith(("cali-pri-", "cali-pro-")):
+        return cause
+    if view is None or "no profiles matched" not in step.rule:
+        return None
+    denial = read_denial(view, branch.all_steps(), branch.packets)
+    if denial.policies:
+        return None
+    if denial.host_interface:
+        return cause._replace(fix=f"No policy selects the host endpoint {denial.host_interface}. If this is not "
+                                  f"intended, allow the connection {denial.where_to_allow}")
+    return cause
 
 
 def old_chains(view: NodeView, step: Step) -> Cause | None:

@@ -44,6 +44,11 @@ def calico_name(chain: str) -> str:
     return match[1] if match else ""
 
 
+def interface_hash(pod: Pod) -> str:
+    """Return the end of the name that Calico gives to the interface of a pod."""
+    return hashlib.sha1(f"{pod.namespace}.{pod.name}".encode()).hexdigest()[:_HASH_LENGTH]
+
+
 def local_pods(view: NodeView) -> list[LocalPod]:
     """Return the Pods that the node still shows, and the addresses that it routes to an interface of Calico."""
     routing, links = view.rules.routing, _interfaces(view)
@@ -54,7 +59,7 @@ def local_pods(view: NodeView) -> list[LocalPod]:
     by_hash, by_address = {name[-_HASH_LENGTH:]: name for name in links}, {text: name for name, text in routed.items()}
     pods = []
     for pod in (pod for pod in view.workloads.pods if not pod.is_host_network):
-        named = by_hash.get(hashlib.sha1(f"{pod.namespace}.{pod.name}".encode()).hexdigest()[:_HASH_LENGTH], "")
+        named = by_hash.get(interface_hash(pod), "")
         for address in (address for address in pod.addresses if view.addresses([address])):
             # A new pod can have the name or the address of one that has gone.
             if named and routed.get(named, address) == address:
@@ -71,12 +76,6 @@ def is_due(view: NodeView, pod: Pod) -> bool:
     """Return whether Felix has had time for a pod. Without a network, the pod may never start or settle."""
     read_at = view.workloads.read_at
     return not pod.is_terminating and (not read_at or read_at - pod.created >= SETTLING_SECONDS)
-
-
-def pod_title(view: NodeView, address: str, interface: str = "") -> str:
-    """Return the words for an address on this node, such as ``the pod shop/db-3``."""
-    pod = next((pod for pod in view.workloads.pods if address in pod.addresses and not pod.is_host_network), None)
-    return f"the pod {pod.title if pod else address or f'on {interface}'}"
 
 
 def stable_endpoints(view: NodeView) -> dict[str, set[str]]:

@@ -1,147 +1,141 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Tells from the chains and comments of a NetworkPolicy engine which policies have denied a connection."""
+"""Describes a connection that a policy stops. The engines in ``networks/`` read their own chains and comments."""
 
 from __future__ import annotations
 
-import re
-from collections.abc import Iterator, Sequence
-from typing import NamedTuple
+from collections.abc import Sequence
 
 from ...finding import NOTE, Code
-from ...messages import one_line
 from ...trace.evaluate.connection import Exchange
-from ...trace.model.packets import Packets, Step
-from ...trace.model.ranges import Ranges, only
+from ...trace.model.packets import INVALID, Branch, Step
+from ...trace.model.rules import NOTRACK
 from ..cause import Cause
+from ..drops import BLOCKED, UNTRACKED
+from ..networks.all_engines import engine_of
+from ..networks.engine import INGRESS, Denial
 from ..view import NodeView
-from .calico_pods import calico_name, pod_title
+from .titles import address_in, destination_in
 
 NETWORK_POLICY = Code(
     "network-policy", NOTE, "a network policy denies the clients that were traced. `explain` checks a particular pod",
-    "If this is not intended, allow the connection in a NetworkPolicy")
-INGRESS, EGRESS = "ingress", "egress"
-
-#: Chains and tables of programs that enforce NetworkPolicies. Chains with _policy_ are those of firewalld.
-_POLICY_CHAIN = re.compile(r"cali-|KUBE-(?:POD-FW|NWPLCY|ROUTER)|WEAVE-NPC|CILIUM|AZURE-NPM|ANTREA-POL|MULTI-"
-                           r"|(?!.*_policy_).*(?i:policy|netpol)")
-_POLICY_TABLE = re.compile(r"calico|kube-router|network-?polic")
-#: Calico's chains for packets from and to a workload or a host endpoint, and those of a policy.
-endpoint_chain = re.compile(r"cali-([ft])([wh])(?:fw)?-(.+)").fullmatch
-policy_chain = re.compile(r"cali-p[io]-(.+)").fullmatch
-#: In the first rule of a policy's chain. Older versions of Calico write only ``Policy`` as the kind.
-_calico_comment = re.compile(r'[" ](\w*Policy) (\S+) (?:in|e)gress').search
-_KINDS = {"KubernetesNetworkPolicy": "NetworkPolicy", "NetworkPolicy": "Calico NetworkPolicy"}
-#: The beginnings of the names in those versions.
-_PREFIXES = {"knp.default.": "NetworkPolicy", "kanp.adminnetworkpolicy.": "AdminNetworkPolicy",
-             "kbanp.baselineadminnetworkpolicy.": "BaselineAdminNetworkPolicy"}
-_router_policy = re.compile(r"run through nw policy ([\w.-]+)").search
-_router_pod = re.compile(r"POD name: ?([\w.-]+) namespace: ?([\w.-]+)").search
+    "If this is not intended, allow the connection in the policy that denies it")
 _MAX_NAMED = 5
-
-
-class Denial(NamedTuple):
-    """What the rules tell about a denied connection. Each text is empty if they do not tell it."""
-
-    #: Such as ``NetworkPolicy shop/db-from-api``.
-    policies: tuple[str, ...] = ()
-    #: Whether a rule of the one policy denies it. Otherwise, the policies select the pod, and none allows it.
-    is_explicit: bool = False
-    direction: str = ""
-    #: Such as ``the pod shop/db-3`` or ``the host endpoint eth0``.
-    endpoint: str = ""
 
 
 def is_policy_engine(step: Step) -> bool:
     """Return whether a rule belongs to a program that enforces NetworkPolicies."""
-    return bool(_POLICY_CHAIN.match(step.chain) or _POLICY_TABLE.search(step.table))
+    return engine_of(step) is not None
 
 
 def denial_of(view: NodeView, exchange: Exchange) -> Denial:
     """Return the details of a connection that ends in the chains of a NetworkPolicy engine."""
-    steps, packets = exchange.last.branch.all_steps(), exchange.last.branch.packets
-    return (_by_calico if calico_name(steps[-1].chain) else _by_other_engine)(view, steps, packets)
+    engine, branch = engine_of(exchange.deciding_step), exchange.last.branch
+    if engine and engine.read_denial:
+        return engine.read_denial(view, branch.all_steps(), branch.packets)
+    return Denial()
 
 
-def denied(drop: Cause, view: NodeView | None, exchange: Exchange) -> Cause:
-    """Return the cause for such a connection. ``drop``: the result of ``drop_of``."""
-    denial, packets = denial_of(view, exchange) if view else Denial(), exchange.last.branch.packets
-    text = f"a network policy stops the {'reply' if drop.in_reply else 'request'}"
-    what = f"{denial.direction} {'to' if denial.direction == INGRESS else 'from'} {denial.endpoint}"
-    more = len(denial.policies) - _MAX_NAMED
-    names = ", ".join(denial.policies[:_MAX_NAMED]) + (f" and {more} more" if more > 0 else "")
-    if denial.is_explicit:
-        text += f": {names} denies {what if denial.direction else 'it'}"
-    elif denial.policies and denial.direction:
-        text += f": no policy allows this {what}, which is selected by {names}"
+def engine_cause(drop: Cause, view: NodeView | None, exchange: Exchange, is_essential: bool) -> Cause | None:
+    """Return the cause of a failure that an engine explains; otherwise None.
+
+    ``drop``: the result of ``drop_of``. ``is_essential``: each pod needs this connection.
+    """
+    if view and (untracked := _untracked(drop, view, exchange)):
+        return untracked
+    engine = engine_of(exchange.deciding_step)
+    if engine is None or drop.code != BLOCKED:
+        return None
+    if engine.special_drop and (special := engine.special_drop(drop, view, exchange, is_essential)):
+        return special
+    if _is_invalid(exchange.last.branch):
+        # Engines drop such packets whatever the policies allow.
+        return None
+    return _denied(drop, view, exchange)
+
+
+def untracking_policy(view: NodeView, steps: Sequence[Step], consequence: str) -> Cause | None:
+    """Return a cause if a policy has turned connection tracking off in one of these steps."""
+    for index, step in enumerate(steps):
+        engine = engine_of(step) if step.effect == NOTRACK else None
+        if not (engine and engine.read_untracking):
+            continue
+        if cause := engine.read_untracking(view, steps[:index + 1]):
+            return cause._replace(text=f"{cause.text}, so {consequence}")
+    return None
+
+
+def with_labels(text: str, labels: Sequence[str]) -> str:
+    """Return a text such as ``GlobalNetworkPolicy closed (ingress, preDNAT)``."""
+    return f"{text} ({', '.join(labels)})" if labels else text
+
+
+def _is_invalid(branch: Branch) -> bool:
+    return (branch.untracked_state or branch.packets.state) == INVALID
+
+
+def _untracked(drop: Cause, view: NodeView, exchange: Exchange) -> Cause | None:
+    """Return a cause if a later packet is lost because a policy has hidden an earlier one from connection tracking."""
+    if drop.code == UNTRACKED:
+        consequence = "replies are not translated back"
+    elif drop.code == BLOCKED and _is_invalid(exchange.last.branch):
+        consequence = f"{drop.text} as invalid"
     else:
-        text += f" in chain {exchange.deciding_step.chain}{f', as {what}' if denial.direction else ''}"
-        text += f". The policies there are {names}" if names else ""
-    if view and (source := address_in(view, packets.source)):
-        text += f". The policy saw the source address {source}"
-    return drop._replace(code=NETWORK_POLICY, preposition="", text=text, policies=tuple(
-        f"{name} ({denial.direction})" if denial.direction else name for name in denial.policies))
+        return None
+    steps = [step for end in (exchange.request, *exchange.later) for step in end.branch.all_steps()]
+    cause = untracking_policy(view, steps, consequence)
+    return cause._replace(in_reply=drop.in_reply) if cause else None
 
 
-def address_in(view: NodeView, addresses: Ranges) -> str:
-    """Return the only address of a set; empty if it has several."""
-    return "" if only(addresses) is None else view.rules.address_text(addresses[0])
+def _denied(drop: Cause, view: NodeView | None, exchange: Exchange) -> Cause:
+    denial, branch = denial_of(view, exchange) if view else Denial(), exchange.last.branch
+    text = f"a network policy stops the {'reply' if drop.in_reply else 'request'}"
+    text += _decision(denial, exchange.deciding_step)
+    if view and (seen := _seen(view, branch)):
+        text += f". The policy saw {seen}"
+    labels = [label for label in (denial.direction, *denial.labels) if label]
+    return drop._replace(code=NETWORK_POLICY, preposition="", text=text, fix=_fix(denial, branch),
+                         policies=tuple(with_labels(name, labels) for name in denial.policies))
 
 
-def _by_calico(view: NodeView, steps: Sequence[Step], packets: Packets) -> Denial:
-    last = steps[-1]
-    is_explicit = bool(policy_chain(calico_name(last.chain)))
-    chains = [last.chain] if is_explicit else list(_policies_of_tier(steps))[::-1]
-    titles = tuple(dict.fromkeys(filter(None, (_title(view, last.table, chain) for chain in chains))))
-    match = next(filter(None, (endpoint_chain(calico_name(step.chain)) for step in reversed(steps))), None)
-    if match is None:
-        return Denial(titles, is_explicit)
-    # A host receives the packets that come from its interface.
-    is_ingress = (match[1] == "t") == (match[2] == "w")
-    address = address_in(view, packets.destination if is_ingress else packets.source)
-    return Denial(titles, is_explicit, INGRESS if is_ingress else EGRESS,
-                  pod_title(view, address, match[3]) if match[2] == "w" else f"the host endpoint {match[3]}")
+def _decision(denial: Denial, step: Step) -> str:
+    """Return the end of the sentence that says that a policy stops the packets."""
+    names = ", ".join(denial.policies[:_MAX_NAMED])
+    if len(denial.policies) > _MAX_NAMED:
+        names += f" and {len(denial.policies) - _MAX_NAMED} more"
+    names = with_labels(names, denial.traits)
+    traffic = f"{denial.direction} {'to' if denial.direction == INGRESS else 'from'} {denial.endpoint}"
+    if denial.is_explicit:
+        return f": {names} denies {traffic if denial.direction else 'it'}"
+    if denial.policies and denial.direction:
+        return f": no policy allows this {traffic}, which is selected by {names}"
+    if denial.policies:
+        return f" in chain {step.chain}. The policies there are {names}"
+    if denial.direction:
+        return f" in chain {step.chain}, as {traffic}"
+    return f" in chain {step.chain}"
 
 
-def _policies_of_tier(steps: Sequence[Step]) -> Iterator[str]:
-    """Yield the chains of the policies in the tier that has decided, the last one first."""
-    chain = steps[-1].chain
-    for step in reversed(steps):
-        if step.target == chain or (step.chain == chain and "Start of " in step.rule):
-            return
-        if policy_chain(calico_name(step.target)):
-            yield step.target
+def _seen(view: NodeView, branch: Branch) -> str:
+    """Return the addresses and the port that the packets have at the deciding rule."""
+    parts = []
+    if destination := destination_in(view, branch.packets):
+        original = destination_in(view, branch.entered)
+        if original not in ("", destination):
+            destination += f" (translated from {original})"
+        parts.append(f"the destination {destination}")
+    if source := address_in(view, branch.packets.source):
+        parts.append(f"the source address {source}")
+    return " and ".join(parts)
 
 
-def _title(view: NodeView, table: str, chain: str) -> str:
-    """Return kind and name of the policy of a chain; empty for a staged one, which decides nothing."""
-    match = next(filter(None, map(_calico_comment, view.rules.models[table].chains[chain])), None)
-    if match is None:
-        return f"the policy of chain {chain}"
-    kind, name = _KINDS.get(match[1], match[1]), one_line(match[2])
-    if kind.startswith("Staged") or "staged:" in name:
+def _fix(denial: Denial, branch: Branch) -> str:
+    if not denial.direction:
+        # The kind of the policy is unknown, so the fix of the code applies.
         return ""
-    if kind != "Policy":
-        return f"{kind} {name}"
-    namespace, slash, name = name.rpartition("/")
-    prefix = next((prefix for prefix in _PREFIXES if name.startswith(prefix)), "default.")
-    kind = _PREFIXES.get(prefix) or ("Calico NetworkPolicy" if namespace else "GlobalNetworkPolicy")
-    return f"{kind} {namespace}{slash}{name.removeprefix(prefix)}"
-
-
-def _by_other_engine(view: NodeView, steps: Sequence[Step], packets: Packets) -> Denial:
-    """Read the comments of kube-router. It has one chain for both directions of a pod."""
-    last = steps[-1]
-    if not last.chain.startswith("KUBE-POD-FW"):
-        return Denial()
-    entered = max((index for index, step in enumerate(steps) if step.target == last.chain), default=0)
-    jump = f" {steps[entered].rule}"
-    pod = _router_pod(last.rule) or _router_pod(jump)
-    policies = tuple(dict.fromkeys(f"NetworkPolicy {f'{pod[2]}/' if pod else ''}{match[1]}" for step in steps[entered:]
-                                   if step.target and (match := _router_policy(step.rule))))
-    if " -d " not in jump and " -s " not in jump:
-        return Denial(policies)
-    address = address_in(view, packets.destination if " -d " in jump else packets.source)
-    return Denial(policies, False, INGRESS if " -d " in jump else EGRESS,
-                  f"the pod {pod[2]}/{pod[1]}" if pod else pod_title(view, address, last.chain))
+    place = denial.where_to_allow or f"in an {denial.direction} rule of a NetworkPolicy"
+    fix = f"If this is not intended, allow the connection {place}"
+    if branch.original:
+        fix += ". The rule must match the destination after translation, not the address and port of the Service"
+    return fix
