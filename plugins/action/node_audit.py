@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import time
+from functools import partial
 from typing import Any
 
 import ansible.constants as C
@@ -31,6 +32,7 @@ from ..modules.node_audit import DOCUMENTATION
 from ..plugin_utils.arguments import documented_arguments
 from ..plugin_utils.audit.busy import audit_once, audit_with_changes
 from ..plugin_utils.audit.collected import Collected, read_collected, services_digest
+from ..plugin_utils.audit.labels import audit_with_labels
 from ..plugin_utils.audit.recent import read_recent
 from ..plugin_utils.bundles.collect import keep_node
 from ..plugin_utils.bundles.saves import find_node
@@ -141,7 +143,8 @@ class ActionModule(ActionBase):
         if log and not any(params["saves"] or params["remote_src"] for params in request.modules.values()):
             shared_file = os.path.join(C.DEFAULT_LOCAL_TMP, f"{os.path.basename(log)}.recent")
             recent = read_recent(log, shared_file, time.monotonic() - tolerance)
-            results, request = audit_with_changes(request, self._ask, recent, tolerance)
+            audit = partial(audit_with_changes, ask=self._ask, recent=recent, tolerance=tolerance)
+            results, request = audit_with_labels(request, audit, log, arguments["snapshot"].get("workloads", ""))
         else:
             results, request = audit_once(request, self._ask)
         if arguments["collect"]:

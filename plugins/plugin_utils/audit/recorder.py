@@ -30,6 +30,7 @@ from ..cluster.snapshot import Snapshot
 from ..cluster.transport import connected
 from .change_log import CONFIRMED, PATIENCE, REQUESTS, UNANSWERED
 from .history import History, version_of
+from .questions import QUESTIONS, answer_questions
 
 #: Seconds after which the log is confirmed even if no reader asks. Otherwise a cache that lags could hide the changes
 #: that a frozen kube-proxy lacks.
@@ -45,6 +46,7 @@ def start_recorder(folder: str, snapshot: Snapshot, api: Mapping[str, Any], expr
     with os.fdopen(handle, "w", encoding="utf-8") as file:
         file.write(json.dumps([snapshot.sha256, time.monotonic(), list(listings)]) + "\n")
     Path(path + REQUESTS).touch(0o600)
+    Path(path + QUESTIONS).mkdir(0o700)
     job = {"log": path, "ansible": os.getppid(), "snapshot": snapshot.path, "api": api, "select": expressions,
            "kinds": {kind: [listing.path, listing.version, [(key_of(item), version_of(item)) for item in listing.items]]
                      for kind, listing in listings.items()}}
@@ -117,6 +119,7 @@ def _main() -> None:
                 _start_thread(history, history.watch, new_transport(), version, job["api"]["page_size"])
                 _start_thread(history, history.confirm, new_transport())
                 histories.append(history)
+            threading.Thread(target=answer_questions, args=(job["log"], job["api"]), daemon=True).start()
             _answer_readers(job, histories, write)
     except ClusterFileError as error:
         write(LogEntry(-math.inf, "", CONFIRMED, (), str(error)))

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Mapping
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import Any
 
 from ...module_utils.cluster.calico_groups import CalicoGroups
@@ -33,7 +33,7 @@ def read_workloads(api: Mapping[str, Any], resources: Mapping[str, Resource], no
         for kind, resource in resources.items():
             start = time.time()
             try:
-                listing = list_resource(transport.server, pager, resource, reduce_workload, groups)
+                listing = list_resource(transport.server, pager, resource, _with_version, groups)
                 items += [*listing.items, read_marker(kind, start)] if listing.path else ()
             except Forbidden:
                 forbidden[resource.paths[0].rpartition("/")[2]] = None
@@ -48,3 +48,11 @@ def read_workloads(api: Mapping[str, Any], resources: Mapping[str, Resource], no
     if forbidden:
         notes.append(f"not checked without the verb list for these resources of the API: {', '.join(forbidden)}")
     return items
+
+
+def _with_version(item: dict[str, Any]) -> dict[str, Any]:
+    """Return the kept fields and the resourceVersion, which is needed only during this run."""
+    reduced = reduce_workload(item)
+    with suppress(KeyError, TypeError):
+        reduced["metadata"]["resourceVersion"] = item["metadata"]["resourceVersion"]
+    return reduced

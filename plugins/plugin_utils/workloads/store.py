@@ -19,8 +19,9 @@ from ...module_utils.cluster.workloads import Workloads
 from .fields import kind_of, reduce_workload
 from .findings import ClusterReport, cluster_report
 from .objects import ClusterWorkloads
+from .versions import versions_of
 
-_OBJECTS, _REPORT = "objects", "report"
+_OBJECTS, _REPORT, _VERSIONS = "objects", "report", "versions"
 
 
 def store_workloads(parent: str, items: Sequence[Any], notes: Sequence[str] = ()) -> str:
@@ -29,6 +30,7 @@ def store_workloads(parent: str, items: Sequence[Any], notes: Sequence[str] = ()
     kept = [reduce_workload(item) if kind_of(item) else item for item in items
             if kind_of(item) or (isinstance(item, dict) and item.get("kind") == MARKER_KIND)]
     Path(folder, _OBJECTS).write_bytes(pickle.dumps((kept, list(notes))))
+    Path(folder, _VERSIONS).write_bytes(pickle.dumps(versions_of(items)))
     workloads = ClusterWorkloads(kept, notes)
     Path(folder, _REPORT).write_bytes(pickle.dumps(cluster_report(workloads, items)))
     nodes = [item for item in items if item["kind"] == "Node"]
@@ -47,6 +49,12 @@ def stored_objects(folder: str) -> tuple[list[Any], list[str]]:
     """Return the arguments of ``ClusterWorkloads``. Their size grows with the cluster, so do not read them per host."""
     items, notes = pickle.loads(Path(folder, _OBJECTS).read_bytes())
     return items, notes
+
+
+def stored_versions(folder: str) -> dict[str, str]:
+    """Return the result of ``versions_of``. Its size grows with the cluster, so do not read it for a healthy host."""
+    versions: dict[str, str] = pickle.loads(Path(folder, _VERSIONS).read_bytes())
+    return versions
 
 
 def stored_report(folder: str) -> ClusterReport:
