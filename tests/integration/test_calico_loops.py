@@ -96,3 +96,9 @@ def test_range_in_two_lists_is_one_rule_and_a_second_copy_no_difference(kube_nod
     kube_node.iptables("-I", "cali-cidr-block", "-d", "203.0.113.0/24", "-j", "DROP")
     four_ways(kube_node, service_loop_block, bgp_configuration=[configuration])
     assert blocked(kube_node) == ["10.96.0.0/12 DROP", "203.0.113.0/24 DROP"]
+
+
+def test_a_pool_for_load_balancers_may_be_advertised(kube_node: Node) -> None:
+    pool = {"apiVersion": "crd.projectcalico.org/v1", "kind": "IPPool", "metadata": {"name": "balancers"},
+            "spec": {"cidr": "203.0.113.128/26", "allowedUses": ["LoadBalancer"]}}
+    assert not run(kube_node, "203.0.113.128/26", pools=[pool], strict=True).get("warnings")

@@ -31,6 +31,8 @@ class Range(NamedTuple):
     first: int
     last: int
     text: str
+    #: True for a pool that has only addresses of load balancers.
+    is_for_load_balancers: bool = False
 
 
 def find_overlaps(ranges: Iterable[Range]) -> list[str]:
@@ -46,7 +48,7 @@ def find_overlaps(ranges: Iterable[Range]) -> list[str]:
         while enclosing and (enclosing[-1].version, enclosing[-1].last) < (one.version, one.first):
             enclosing.pop()
         for other in reversed(enclosing):
-            if frozenset((one.purpose, other.purpose)) in _CONFLICTS and not _same_service_cidr(one, other):
+            if frozenset((one.purpose, other.purpose)) in _CONFLICTS and not _is_allowed(other, one):
                 messages.append(_message(other, one))
                 if len(messages) > _MAX_MESSAGES:
                     return [*messages[:_MAX_MESSAGES], "…"]
@@ -65,7 +67,9 @@ def read_ranges(items: Iterable[Any], service_cidrs: Sequence[str], node_network
     for item in items:
         kind = item.get("kind") if isinstance(item, dict) else None
         if kind == "IPPool":
-            yield _range(POOL, f"IPPool {_name(item)}", _mapping(item, "spec").get("cidr"))
+            spec = _mapping(item, "spec")
+            pool = _range(POOL, f"IPPool {_name(item)}", spec.get("cidr"))
+            yield pool._replace(is_for_load_balancers=spec.get("allowedUses") == ["LoadBalancer"])
         elif kind == "ServiceCIDR":
             for text in _strings(_mapping(item, "spec").get("cidrs")):
                 yield _range(SERVICE_CIDR, f"ServiceCIDR {_name(item)}", text)
@@ -97,9 +101,12 @@ def _range(purpose: str, source: str, text: object) -> Range:
     return Range(purpose, source, network.version, network.first, network.last, str(network.cidr))
 
 
-def _same_service_cidr(one: Range, other: Range) -> bool:
-    """Return whether an option and an object define the same service CIDR, which is allowed."""
-    return one.purpose == other.purpose == SERVICE_CIDR and (one.first, one.last) == (other.first, other.last)
+def _is_allowed(outer: Range, inner: Range) -> bool:
+    """Return whether two networks may overlap despite their purposes."""
+    if outer.purpose == inner.purpose == SERVICE_CIDR:
+        # An option and an object define the same network.
+        return (outer.first, outer.last) == (inner.first, inner.last)
+    return outer.purpose == NODE_NETWORK and inner.is_for_load_balancers
 
 
 def _message(outer: Range, inner: Range) -> str:

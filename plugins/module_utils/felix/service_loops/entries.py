@@ -54,7 +54,7 @@ def _parse(listing: Listing) -> Contents:
 def _beside(options: ServiceLoopOptions, objects: Sequence[Any], _entries: Entries) -> dict[str, Any]:
     """Return the pools of the task and of its cluster file, which blocked ranges should not overlap."""
     pools = read_pools(objects_by_kind(objects, ("IPPool",))["IPPool"])[0]
-    return {"pools": [*options.pools, *(pool.network.text for pool in pools)]}
+    return {"pools": [*options.pools, *(pool.network.text for pool in pools if not pool.lb_only)]}
 
 
 SERVICE_LOOP_ENTRIES: EntryKind[ServiceLoopOptions] = EntryKind(

@@ -50,7 +50,8 @@ def read_manager(options: ServiceLoopOptions, objects: Sequence[Any] | None, con
                         ("BGPConfiguration",), Sign(CIDR_BLOCK), "This run would stop blocking service addresses")
     pools, pool_warnings = read_pools(pool_objects)
     warnings += inline_mistakes("pools", options.pools)
-    pool_networks = [pool.network for pool in pools]
+    # The addresses of load balancers are meant to be advertised and blocked.
+    pool_networks = [pool.network for pool in pools if not pool.lb_only]
     addresses = context.node.addresses()
     node_networks = [network_of(parse_address(address)) for address in addresses]
     return Manager(

@@ -111,3 +111,10 @@ def test_control_characters_in_names_are_escaped(tmp_path) -> None:
         Guards(audit=False).lost_services(folder, [], 0)
     assert str(error.value).isprintable()
     assert title({"kind": "Service", "metadata": {"name": evil}}).isprintable()
+
+
+def test_a_pool_for_load_balancers_may_be_in_the_network_of_the_nodes_but_not_contain_one() -> None:
+    balancers = pool("balancers", "192.0.2.128/26")
+    balancers["spec"]["allowedUses"] = ["LoadBalancer"]
+    assert not found(balancers, node_networks=("192.0.2.0/24",))
+    assert found(balancers, host("n1", "192.0.2.130"))
