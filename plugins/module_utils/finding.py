@@ -46,17 +46,37 @@ class Finding(NamedTuple):
     fix: str
     #: Only ``nftables_readiness`` reports it.
     destination: Destination = Destination()
+    #: The deciding rule, sysctl, route or link. Reports show the findings of a node with the same culprit as one.
+    culprit: str = ""
+    #: What the culprit does, such as ``replies are dropped``.
+    symptom: str = ""
+
+    def caused_by(self, culprit: str, symptom: str) -> Finding:
+        """Return the finding with a culprit, unless that is empty."""
+        return self._replace(culprit=culprit, symptom=symptom) if culprit else self
+
+    def about(self, subject: Sequence[str], total: int = 0) -> Finding:
+        """Return the finding with other subjects. ``total``: their number, if not all are given."""
+        return self._replace(subject=tuple(subject[:_MAX_SUBJECTS]), total=max(len(subject), total))
+
+    def with_subjects_of(self, other: Finding) -> Finding:
+        """Return the finding with the subjects of both."""
+        return self.about(sorted({*self.subject, *other.subject}), max(self.total, other.total))
 
     def to_json(self) -> dict[str, Any]:
         """Return the finding as results and verify.json have it."""
-        return {"code": self.code, "severity": self.severity, "module": self.module, "subject": list(self.subject),
-                "total": self.total, "evidence": self.evidence, "fix": self.fix}
+        fields = {"code": self.code, "severity": self.severity, "module": self.module, "subject": list(self.subject),
+                  "total": self.total, "evidence": self.evidence, "fix": self.fix}
+        if self.culprit:
+            fields.update(culprit=self.culprit, symptom=self.symptom)
+        return fields
 
     @classmethod
     def from_json(cls, found: Mapping[str, Any]) -> Finding:
         """Convert a result of :meth:`to_json`. Raises ``KeyError``, ``TypeError`` and ``ValueError``."""
         return cls(str(found["code"]), str(found["severity"]), str(found["module"]), tuple(map(str, found["subject"])),
-                   int(found["total"]), str(found["evidence"]), str(found["fix"]))
+                   int(found["total"]), str(found["evidence"]), str(found["fix"]),
+                   culprit=str(found.get("culprit", "")), symptom=str(found.get("symptom", "")))
 
 
 class Code(NamedTuple):
@@ -107,12 +127,10 @@ def cause_key(found: Finding) -> Finding:
 def merge_subjects(findings: Iterable[Finding]) -> dict[Finding, Finding]:
     """Return one finding for each :func:`cause_key`, with the subjects of all."""
     merged: dict[Finding, Finding] = {}
-    for one in findings:
-        known = merged.setdefault(cause_key(one), one)
-        if known != one:
-            names = sorted({*known.subject, *one.subject})
-            merged[cause_key(one)] = one._replace(subject=tuple(names[:_MAX_SUBJECTS]),
-                                                  total=max(len(names), known.total, one.total))
+    for finding in findings:
+        known = merged.setdefault(cause_key(finding), finding)
+        if known != finding:
+            merged[cause_key(finding)] = known.with_subjects_of(finding)
     return merged
 
 

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from functools import cache
 from importlib import import_module
 from pathlib import Path
@@ -16,14 +16,15 @@ from ..module_utils.finding import BROKEN, DRIFT, ERROR, INFO, NOTE, UNKNOWN, WA
 _PLUGINS = Path(__file__).parents[1]
 _PACKAGE = __name__.rsplit(".", 2)[0]
 _READINESS = _PLUGINS / "module_utils/diagnosis/readiness"
-_SEVERITIES = (ERROR, BROKEN, DRIFT, UNKNOWN, INFO, WARNING, NOTE)
+#: The most severe first.
+SEVERITIES = (ERROR, BROKEN, DRIFT, UNKNOWN, INFO, WARNING, NOTE)
 _DEFINITION = re.compile(r"^(\w+) = Code\(", re.MULTILINE)
 
 
 @cache
 def audit_codes() -> Mapping[str, Code]:
     """Return the codes of audits and of ``explain`` by name, the most severe first. Reports use this order."""
-    codes = sorted(_codes(False).values(), key=lambda code: _SEVERITIES.index(code.severity))
+    codes = sorted(_codes(False).values(), key=lambda code: SEVERITIES.index(code.severity))
     return {code.name: code for code in codes}
 
 
@@ -32,13 +33,18 @@ def readiness_codes() -> Mapping[str, Code]:
     return _codes(True)
 
 
-def _codes(of_readiness: bool) -> Mapping[str, Code]:
-    codes: dict[str, Code] = {}
+def definitions(of_readiness: bool = False) -> Iterator[tuple[Path, Code]]:
+    """Yield each code with its file, relative to ``plugins``."""
     for path in sorted(path for path in _PLUGINS.rglob("*.py") if path.is_relative_to(_READINESS) == of_readiness):
         # Importing all files would take long.
         for constant in _DEFINITION.findall(path.read_text(encoding="utf-8")):
-            module = import_module(".".join([_PACKAGE, *path.relative_to(_PLUGINS).with_suffix("").parts]))
-            code: Code = getattr(module, constant)
-            if codes.setdefault(code.name, code) is not code:
-                raise ValueError(f"{path}: the code {code.name} is also defined in another place")
+            relative = path.relative_to(_PLUGINS)
+            yield relative, getattr(import_module(".".join([_PACKAGE, *relative.with_suffix("").parts])), constant)
+
+
+def _codes(of_readiness: bool) -> Mapping[str, Code]:
+    codes: dict[str, Code] = {}
+    for path, code in definitions(of_readiness):
+        if codes.setdefault(code.name, code) is not code:
+            raise ValueError(f"{path}: the code {code.name} is also defined in another place")
     return codes

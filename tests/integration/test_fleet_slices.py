@@ -36,16 +36,16 @@ def test_the_slices_become_one_report_that_names_missing_nodes(tmp_path):
         good.module(cluster=str(fleet.write("cluster.json", cluster(["10.244.1.5"], nodes=HOSTS))), remote_src=True)
         good.iptables("-t", "nat", "-I", "OUTPUT", "-m", "comment", "--comment", "{{ 6 * 7 }}", "-j", "ACCEPT")
         stats = {**run_slice(fleet, "node1"), **run_slice(fleet, "node2")}
-        assert [one["summary"] for one in stats.values()] == ["1 node: 1 ok", "1 node: 1 differ"]
+        assert [one["summary"] for one in stats.values()] == ["1 node: 1 ok", "1 node: 1 differs"]
         assert len(json.dumps(stats)) < 4000
 
         fleet.playbook("merge_reports", **stats).failed(
-            "3 nodes: 1 ok, 1 differ, 1 failed", "node2 there are no rules of kube-proxy", "{{ 6 * 7 }}",
+            "3 nodes: 1 ok, 1 differs, 1 failed", "node2 there are no rules of kube-proxy", "{{ 6 * 7 }}",
             "node3 missing: no partial result has this node")
         assert (tmp_path / ".nodenet/verify.html").exists()
 
         fleet.playbook("verify", "--limit=node3", nodenet_dir="third").ok()
-        fleet.playbook("merge_reports", nodenet_reports=["third/verify.json"], **stats).failed("2 ok, 1 differ")
+        fleet.playbook("merge_reports", nodenet_reports=["third/verify.json"], **stats).failed("2 ok, 1 differs")
         verdicts = {host: one["verdict"] for host, one in fleet.read(".nodenet/verify.json")["nodes"].items()}
         assert verdicts == {"node1": "ok", "node2": "differs", "node3": "ok"}
         fleet.playbook("merge_reports", nodenet_reports=["cluster.json"]).failed("cluster.json is not a result of")

@@ -45,6 +45,13 @@ class Cause(NamedTuple):
     fix: str = ""
     #: The network policies that deny the connection, each with its direction.
     policies: tuple[str, ...] = ()
+    #: The deciding sysctl, route or link, as the step of a trace names it, such as ``the link eth0 is down``.
+    setting: str = ""
+
+    @property
+    def culprit(self) -> str:
+        """The rule or setting that the evidence names; empty if there is none."""
+        return place_of(self.step) if self.step and self.preposition else self.setting
 
     @property
     def evidence(self) -> str:
@@ -53,4 +60,5 @@ class Cause(NamedTuple):
 
     def finding(self, subject: Sequence[str] = ()) -> Finding:
         """Return the cause as a finding about some service ports."""
-        return self.code.finding(self.evidence, subject)._replace(fix=self.fix or self.code.fix)
+        finding = self.code.finding(self.evidence, subject)._replace(fix=self.fix or self.code.fix)
+        return finding.caused_by(self.culprit, self.text.removesuffix(f", because {self.setting}").rstrip(","))

@@ -53,6 +53,7 @@ def drop_of(exchange: Exchange) -> Cause:
             return Cause(UNCERTAIN, step.rule, outcome=UNKNOWN)
         return Cause(UNCERTAIN, f"{packets} cannot be followed", step, "past", UNKNOWN, in_reply)
     if not step.table:
-        return Cause(_KERNEL_CODES[step.effect], f"{packets} are lost, because {step.rule}", in_reply=in_reply)
+        return Cause(_KERNEL_CODES[step.effect], f"{packets} are lost, because {step.rule}", in_reply=in_reply,
+                     setting=step.rule)
     return Cause(BLOCKED, f"{packets} are {'rejected' if step.effect == REJECT else 'dropped'}", step, "by",
                  in_reply=in_reply)

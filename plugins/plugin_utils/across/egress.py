@@ -32,9 +32,10 @@ def _stopped(nodes: Mapping[str, Egress]) -> Iterator[tuple[str, Finding]]:
     for node, egress in stopped.items():
         # A few nodes with a way out can be the gateways of a closed cluster.
         if 2 * len(stopped) <= len(nodes):
-            yield node, BLOCKED.finding(f"unlike on other nodes, pods cannot reach the outside: {egress.evidence}")
+            finding = BLOCKED.finding(f"unlike on other nodes, pods cannot reach the outside: {egress.evidence}")
         else:
-            yield node, RESTRICTED.finding(f"pods cannot reach the outside: {egress.evidence}")
+            finding = RESTRICTED.finding(f"pods cannot reach the outside: {egress.evidence}")
+        yield node, finding.caused_by(egress.culprit, "pods cannot reach the outside")
 
 
 def _not_masqueraded(nodes: Mapping[str, Egress]) -> Iterator[tuple[str, Finding]]:
@@ -43,9 +44,12 @@ def _not_masqueraded(nodes: Mapping[str, Egress]) -> Iterator[tuple[str, Finding
     by_cni = [egress for egress in masquerading if _CLUSTER_WIDE.match(egress.chain)]
     for node, egress in kept.items():
         if by_cni or len(masquerading) > len(kept):
-            yield node, MASQUERADE_MISSING.finding(f"{egress.evidence}. Other nodes masquerade them")
+            finding = MASQUERADE_MISSING.finding(f"{egress.evidence}. Other nodes masquerade them")
         elif egress.chain or egress.has_overlay:
-            yield node, POD_ADDRESS_KEPT.finding(egress.evidence)
+            finding = POD_ADDRESS_KEPT.finding(egress.evidence)
+        else:
+            continue
+        yield node, finding.caused_by(egress.culprit, "requests of pods to the outside are not masqueraded")
 
 
 CHECK = AcrossCheck("pods to the outside", _run)

@@ -37,6 +37,7 @@ from ...module_utils.messages import printable
 from ..across.all_checks import findings_across
 from ..all_codes import audit_codes
 from .alike import Rewrite, merge_alike
+from .culprits import join_by_culprit
 from .fleet import ModuleResult, read_host
 from .host_ranges import compact_hosts
 from .results import NO_RESULT
@@ -67,6 +68,11 @@ class Verdict(NamedTuple):
         return verdict_of(self.findings)
 
     @property
+    def joined_findings(self) -> tuple[Finding, ...]:
+        """The findings as reports show them. ``findings`` keeps them apart, so that a user can ignore each."""
+        return join_by_culprit(self.findings)
+
+    @property
     def lines(self) -> list[str]:
         """The verdicts of the parts, and one text for each finding, except those in ``Audit.causes``."""
         return [*self.part_lines, *(finding_line(one) for one in self.findings if one.severity != BROKEN)]
@@ -90,7 +96,8 @@ class Verdict(NamedTuple):
     def rewritten(self, rewrite: Rewrite) -> Verdict:
         """Return the verdict with other texts."""
         return self._replace(findings=tuple(
-            finding._replace(evidence=rewrite(finding.evidence), fix=rewrite(finding.fix))
+            finding._replace(evidence=rewrite(finding.evidence), fix=rewrite(finding.fix),
+                             culprit=rewrite(finding.culprit), symptom=rewrite(finding.symptom))
             for finding in self.findings))
 
     @property
@@ -121,13 +128,7 @@ class Audit(NamedTuple):
     @property
     def findings(self) -> dict[Finding, list[str]]:
         """Hosts by finding. Except for drift, one cause is one finding, with the subjects of all its hosts."""
-        merged = merge_subjects(one for found in self.hosts.values() for one in found.findings
-                                if one.severity in (BROKEN, WARNING, NOTE))
-        hosts: dict[Finding, list[str]] = {}
-        for host, found in self.hosts.items():
-            for one in found.findings:
-                hosts.setdefault(merged.get(cause_key(one), one), []).append(host)
-        return hosts
+        return hosts_by_finding({host: verdict.joined_findings for host, verdict in self.hosts.items()})
 
     @property
     def causes(self) -> dict[Finding, list[str]]:
@@ -138,8 +139,14 @@ class Audit(NamedTuple):
     @property
     def warnings(self) -> dict[str, list[str]]:
         """Hosts by warning."""
-        texts = {finding_line(one) + f". Fix: {one.fix}" * (not one.module and one.code not in _WITH_ADVICE): hosts
-                 for one, hosts in self.findings.items() if one.severity == WARNING}
+        texts: dict[str, list[str]] = {}
+        for finding, hosts in self.findings.items():
+            if finding.severity != WARNING:
+                continue
+            text = finding_line(finding)
+            if not finding.module and finding.code not in _WITH_ADVICE:
+                text += f". Fix: {finding.fix}"
+            texts.setdefault(text, []).extend(hosts)
         return merge_alike(texts, lambda text, rewrite: rewrite(text), self._names_of)
 
     def _names_of(self, host: str) -> set[str]:
@@ -163,6 +170,17 @@ class Audit(NamedTuple):
     def hosts_with(self, severity: str) -> list[str]:
         """Return the hosts that have a finding of this severity."""
         return [host for host, found in self.hosts.items() if any(one.severity == severity for one in found.findings)]
+
+
+def hosts_by_finding(by_host: Mapping[str, Sequence[Finding]]) -> dict[Finding, list[str]]:
+    """Return the hosts of each finding. Except for drift, findings that differ only by their subjects are merged."""
+    merged = merge_subjects(finding for findings in by_host.values() for finding in findings
+                            if finding.severity in (BROKEN, WARNING, NOTE))
+    hosts: dict[Finding, list[str]] = {}
+    for host, findings in by_host.items():
+        for finding in dict.fromkeys(merged.get(cause_key(own), own) for own in findings):
+            hosts.setdefault(finding, []).append(host)
+    return hosts
 
 
 def read_audit(results: Path, hosts: Iterable[str], errors: Mapping[str, str], now: datetime) -> Audit:
@@ -242,5 +260,6 @@ def wrap(text: str, width: int, first: str, following: str) -> list[str]:
 
 def format_summary(audit: Audit) -> str:
     """Return the number of hosts by verdict."""
-    texts = [f"{count} {_VERDICTS[verdict]}" for verdict, count in audit.counts.items() if count]
+    texts = [f"{count} {verdict if count == 1 else _VERDICTS[verdict]}"
+             for verdict, count in audit.counts.items() if count]
     return f"{len(audit.hosts)} node{'' if len(audit.hosts) == 1 else 's'}: {', '.join(texts)}"

@@ -17,7 +17,7 @@ from ...module_utils.finding import FAILED, NOT_COMPARED, OK, Finding, cause_key
 from ...module_utils.stored.format import StateError
 from ...module_utils.stored.formats import AUDIT_REPORT
 from ..across.all_checks import findings_across
-from .audit import Audit, Verdict, format_summary, in_order, with_findings
+from .audit import Audit, Verdict, format_summary, hosts_by_finding, in_order, with_findings
 from .matrix import matrix_of
 from .results import NO_RESULT
 
@@ -35,11 +35,15 @@ class _Report(NamedTuple):
 
 def audit_data(audit: Audit, about: Mapping[str, str]) -> dict[str, Any]:
     """Return the content of verify.json. docs/findings.md describes it."""
+    # A merge ignores and repeats single findings, so it needs them as they were before they were joined.
+    symptoms = hosts_by_finding({host: [finding for finding in verdict.findings if finding.culprit]
+                                 for host, verdict in audit.hosts.items()})
     return AUDIT_REPORT.stamp({
         **about, "counts": audit.counts,
         "nodes": {host: {"verdict": one.verdict, "kube_proxy": one.version, "parts": one.part_verdicts}
                   for host, one in audit.hosts.items()},
         "findings": [{**one.to_json(), "nodes": hosts} for one, hosts in audit.findings.items()],
+        "symptoms": [{**finding.to_json(), "nodes": hosts} for finding, hosts in symptoms.items()],
         "matrix": matrix_of(audit).to_json(), "summaries": dict(audit.summaries)})
 
 
@@ -49,7 +53,9 @@ def slice_stats(audit: Audit, data: Mapping[str, Any]) -> dict[str, Any]:
     The next job gets it as an extra variable, in which Ansible would evaluate templates. So texts of nodes are packed.
     """
     key = hashlib.sha256(json.dumps(sorted(audit.hosts)).encode()).hexdigest()[:12]
-    small = {**data, "findings": [{**one, "subject": one["subject"][:10]} for one in data["findings"]]}
+    small = dict(data)
+    for name in ("findings", "symptoms"):
+        small[name] = [{**entry, "subject": entry["subject"][:10]} for entry in data[name]]
     return {f"nodenet_verify_{key}": {"summary": format_summary(audit), "counts": audit.counts, "report": pack(small)}}
 
 
@@ -87,7 +93,8 @@ def _read(part: Any, index: int) -> _Report:
         data = AUDIT_REPORT.read(json.loads(Path(part).expanduser().read_bytes()) if isinstance(part, str)
                                  else unpack(part["report"]), name)
         findings: dict[str, list[Finding]] = {host: [] for host in data["nodes"]}
-        for entry in data["findings"]:
+        without_culprit = [entry for entry in data["findings"] if "culprit" not in entry]
+        for entry in (*without_culprit, *data.get("symptoms", ())):
             finding = Finding.from_json(entry)
             for host in entry["nodes"]:
                 findings[host].append(finding)

@@ -11,6 +11,7 @@ from ...module_utils.finding import BROKEN, NOTE
 from .audit import Audit, finding_line, format_summary
 from .formats import warnings_section
 from .host_ranges import compact_hosts
+from .manual import WHERE, manual_entries
 from .markdown import as_text, bullets, section, table
 
 
@@ -26,6 +27,10 @@ def format_audit_markdown(audit: Audit, about: Mapping[str, str], notes: Sequenc
         lines += section(f"{group.verdict}: {compact_hosts(hosts)}",
                          bullets([*group.lines, *(f"Fix: {fix}" for fix in group.fixes)]))
     lines += [*warnings_section(audit.warnings), *section("Notes", _causes(audit, NOTE))]
+    codes = [f"- `{name}`: {entry.meaning}. See `{entry.place}`"
+             for name, entry in manual_entries(audit.findings).items()]
+    if codes:
+        lines += section("Codes", [*codes, "", WHERE])
     return "\n".join(lines) + "\n"
 
 

@@ -61,7 +61,8 @@ def audit_cases(audit: Audit, fail_on: Collection[str], not_compared: Collection
     """Yield the cases of an audit. ``not_compared``: those hosts, also if the user ignores that finding."""
     for host, result in audit.hosts.items():
         # The order of VERDICTS, so that the first line explains the verdict.
-        findings = sorted(result.findings, key=lambda finding: [*VERDICTS, finding.severity].index(finding.severity))
+        findings = sorted(result.joined_findings,
+                          key=lambda finding: [*VERDICTS, finding.severity].index(finding.severity))
         details = [*(f"{finding_line(finding)} [{finding.code}]" for finding in findings), *result.part_lines,
                    *dict.fromkeys(f"Fix: {finding.fix}" for finding in findings if finding.severity != INFO)]
         failing = {VERDICTS.get(finding.severity) for finding in findings}.intersection(fail_on)

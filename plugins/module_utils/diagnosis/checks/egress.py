@@ -57,6 +57,8 @@ class Egress(NamedTuple):
     chain: str = ""
     #: Whether a tunnel leads to the pods of other nodes, so that the network probably has no routes to pods.
     has_overlay: bool = False
+    #: See ``Finding.culprit``.
+    culprit: str = ""
 
 
 class _Result(NamedTuple):
@@ -100,9 +102,9 @@ def _summary(view: NodeView, routing: Routing, results: Sequence[_Result]) -> Eg
             return Egress(DECIDED)
         has_overlay = any(routing.links[name].kind in OVERLAYS for route in view.pod_routes
                           for name in route.interfaces if name in routing.links)
-        return Egress(KEPT, cause.evidence, cause.step.chain if cause.step else "", has_overlay)
+        return Egress(KEPT, cause.evidence, cause.step.chain if cause.step else "", has_overlay, cause.culprit)
     if results and all(cause and cause.code == BLOCKED for _pod, cause in results):
-        return Egress(STOPPED, by_code[BLOCKED].evidence)
+        return Egress(STOPPED, by_code[BLOCKED].evidence, culprit=by_code[BLOCKED].culprit)
     return None
 
 

@@ -13,6 +13,7 @@ from ..audit import Audit, Verdict, format_summary
 from ..fleet import Fleet, Group
 from ..formats import WINDOW_NOTE, first_warnings, format_options
 from ..formats import format_summary as format_plan_summary
+from ..manual import WHERE, ManualEntry, manual_entries
 from ..matrix import Matrix, matrix_of
 from ..traffic import AUDIT, PLAN, View
 
@@ -46,6 +47,9 @@ class Page(NamedTuple):
     #: Lines about the change window by subject. Only a plan has them.
     window: Mapping[str, Sequence[str]] = {}
     window_note: str = WINDOW_NOTE
+    #: By code. Only an audit has them.
+    codes: Mapping[str, ManualEntry] = {}
+    manual_note: str = WHERE
 
 
 def plan_page(fleet: Fleet, about: Mapping[str, Any]) -> Page:
@@ -68,4 +72,4 @@ def audit_page(audit: Audit, groups: Sequence[Group], about: Mapping[str, Any]) 
     return Page("Audit", format_summary(audit), about, AUDIT, groups, {}, audit.warnings, audit.groups,
                 "Traffic that is not treated as desired", "Rules that differ",
                 "The playbook metal.nodenet.plan writes all of them to plan.md.", audit.causes,
-                matrix=matrix_of(audit) if len(audit.hosts) > 1 else None)
+                matrix=matrix_of(audit) if len(audit.hosts) > 1 else None, codes=manual_entries(audit.findings))

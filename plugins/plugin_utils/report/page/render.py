@@ -21,7 +21,7 @@ from .content import Page
 from .diagram import draw_diagram
 from .rules import ChangedChain, changed_chains
 from .services import is_failure, outcome_name, service_changes
-from .text import format_percent, show_invisible
+from .text import format_percent, show_invisible, with_code
 
 _FOLDER = Path(__file__).parent
 #: Maximum numbers on the page of lines with rules, of services, and of services with a diagram. They keep the page of a
@@ -58,7 +58,7 @@ def render_template(template: str, **values: Any) -> str:
     """Return a template of this folder as HTML. All values are escaped."""
     environment = Environment(loader=FileSystemLoader(_FOLDER), autoescape=True, undefined=StrictUndefined,
                               trim_blocks=True, lstrip_blocks=True, finalize=show_invisible)
-    environment.filters.update(hosts=compact_hosts, percent=format_percent)
+    environment.filters.update(hosts=compact_hosts, percent=format_percent, with_code=with_code)
     environment.globals.update(draw_diagram=draw_diagram, outcome_name=outcome_name, describe_effects=describe_effects,
                                is_failure=is_failure)
     style, script = ((_FOLDER / name).read_text(encoding="utf-8") for name in ("page.css", "page.js"))

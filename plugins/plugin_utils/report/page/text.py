@@ -9,6 +9,8 @@ import re
 from collections.abc import Iterable
 from typing import Any
 
+from markupsafe import Markup, escape
+
 #: Control characters, characters without width or that change the direction of text, and invalid ones.
 _invisible = re.compile("[\x00-\x08\x0b-\x1f\x7f-\x9f\xad\u061c\u115f\u1160\u180e\u200b-\u200f\u2028-\u202e"
                         "\u2060-\u206f\u3164\ufe00-\ufe0f\ufeff\ufff9-\uffff\ud800-\udfff\U000e0000-\U000e0fff]")
@@ -19,6 +21,11 @@ def show_invisible(value: Any) -> Any:
     if not isinstance(value, str) or _invisible.search(value) is None:
         return value
     return _invisible.sub(lambda match: f"<U+{ord(match[0]):04X}>", value)
+
+
+def with_code(text: str) -> Markup:
+    """Return a message as HTML, with the parts between backticks as code."""
+    return Markup(re.sub(r"`([^`]+)`", r"<code>\1</code>", str(escape(show_invisible(text)))))
 
 
 def shorten(text: str, length: int) -> str:

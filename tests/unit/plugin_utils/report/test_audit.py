@@ -55,7 +55,7 @@ def test_problems_follow_the_nodes_that_are_right(tmp_path: Path) -> None:
         "failed        -           n6",
         "              no module recorded a result",
         "",
-        "6 nodes: 2 ok, 1 not compared, 1 differ, 2 failed",
+        "6 nodes: 2 ok, 1 not compared, 1 differs, 2 failed",
     ]
 
 

@@ -123,7 +123,7 @@ def test_names_and_comments_stay_text(text):
 def test_the_markdown_of_an_audit_has_verdicts_causes_and_fixes():
     audit = audit_of({"n1": [], "n2": ["missing"], "n3": ["blocked"]}, "default/web")
     markdown = format_audit_markdown(audit, ABOUT, [])
-    assert "\n3 nodes: 1 ok, 1 differ, 1 broken.\n" in markdown
+    assert "\n3 nodes: 1 ok, 1 differs, 1 broken.\n" in markdown
     assert "| broken |  | n3 |\n| differs |  | n2 |\n| ok |  | n1 |\n" in markdown
     assert f"- n3: default/web: default/web\n  - Fix: {audit_codes()['blocked'].fix} (blocked)\n" in markdown
     assert f"## differs: n2\n\n- default/web: default/web\n- Fix: {audit_codes()['missing'].fix}\n" in markdown
