@@ -9,12 +9,13 @@ node needs a few traces, however many services the cluster has. The codes are th
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
-from ...finding import BROKEN, Code, Finding
+from ...finding import BROKEN, Finding
 from ...trace.evaluate.connection import Exchange, connect, sender
 from ...trace.evaluate.path import as_sent
+from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.assumptions import Assumption
 from ...trace.model.packets import Branch, Observer, Packets
 from ...trace.model.ranges import ANY, Ranges, contains, intersect, single, subtract
@@ -22,15 +23,19 @@ from ...trace.model.values import LOOPBACK
 from ..cause import NOT_DIAGNOSED, UNCERTAIN, UNKNOWN, Cause
 from ..check import Check
 from ..clients import NODE_ITSELF, OTHER_NODES, OUTSIDE, PODS, Client, find_clients, peer_nodes
+from ..drops import NO_ROUTE
 from ..frontends import CLUSTER_IP
 from ..intent import RESTRICTED, Intent
 from ..judge import conditional, judge
+from ..node_readiness import is_unready
 from ..policies.calico_drops import OLD_CALICO_CHAINS, POD_NOT_PROGRAMMED
 from ..policies.denial import NETWORK_POLICY
-from ..view import LOCAL_POD, Delivery, NodeView
+from ..view import LOCAL_POD, REMOTE_POD, Delivery, NodeView
+from .client_addresses import lost_address, must_keep_address
 
 #: How many deliveries are traced at most, in each address family.
 MOST_TRACED = 1000
+_MOST_POLICY_FIXES = 3
 _DENIED = "policies that deny clients of services"
 _DENIED_OUTSIDE = ("policies that deny clients outside the cluster, whose addresses they see before the pod's own "
                    "node masquerades them")
@@ -39,15 +44,18 @@ _DENIED_OUTSIDE = ("policies that deny clients outside the cluster, whose addres
 class _Problem(NamedTuple):
     """What the connections with the same finding have in common."""
 
-    code: Code
-    text: str
+    #: Without subjects.
+    finding: Finding
     #: For a problem that depends on something unknown: the text that it would have if it were certain.
     if_certain: str = ""
     policies: tuple[str, ...] = ()
 
 
-#: For each problem, the kinds of clients and the service ports that have it.
-_Problems = dict[_Problem, tuple[dict[str, None], set[str]]]
+class _Affected(NamedTuple):
+    """The kinds of clients and the service ports that have a problem."""
+
+    clients: set[str]
+    services: set[str]
 
 
 class _Result(NamedTuple):
@@ -59,80 +67,159 @@ class _Result(NamedTuple):
 
 def _of_family(view: NodeView) -> Iterator[Finding]:
     """Yield one finding for each cause. Raises ``NetfilterError``."""
+    problems: dict[_Problem, _Affected] = {}
+    for delivery, by_client in _problems_of_deliveries(view):
+        if not by_client:
+            continue
+        # Without a service rule for it, the endpoint may be gone.
+        if not view.is_programmed(delivery.values[2]):
+            continue
+        for client_kind, problem in by_client.items():
+            affected = problems.setdefault(_attributed(view, delivery, problem), _Affected(set(), set()))
+            affected.clients.add(client_kind)
+            affected.services.add(delivery.port.name)
+    yield from _with_few_policy_fixes([finding for problem, affected in _without_repetitions(problems).items()
+                                       for finding in _findings(problem, affected)])
+
+
+def _with_few_policy_fixes(findings: Sequence[Finding]) -> Iterator[Finding]:
+    """Yield the findings. A fix can name a policy, and a cluster with many of them must not get a note for each."""
+    fixes = {finding.fix for finding in findings if finding.code == NETWORK_POLICY.name}
+    for finding in findings:
+        if finding.code == NETWORK_POLICY.name and len(fixes) > _MOST_POLICY_FIXES:
+            yield finding._replace(fix="If this is not intended, ask metal.nodenet.explain which policy to change")
+        else:
+            yield finding
+
+
+def _problems_of_deliveries(view: NodeView) -> Iterator[tuple[Delivery, Mapping[str, _Problem]]]:
+    """Yield each delivery with its problems by kind of client."""
     clients = find_clients(view)
-    known: dict[object, list[_Result]] = {}
-    problems: _Problems = {}
+    unchecked = _Problem(NOT_DIAGNOSED.finding(
+        f"delivery is not checked, because other rules make more than {MOST_TRACED} distinctions"))
+    by_kind: dict[Hashable, list[_Result]] = {}
     traced = 0
     for delivery in view.deliveries:
-        port = delivery.port
-        results = known.setdefault((delivery.frontend_kind, delivery.endpoint_kind, port.key.protocol,
-                                    port.external_policy_local, port.is_essential, _serves_other_nodes(view, delivery),
-                                    contains(view.hosts, delivery.values[2])), [])
-        result = None
-        if traced < MOST_TRACED:
-            result = next((one for one in results if all(map(contains, one.values, delivery.values))), None)
-            if result is None:
-                traced += 1
-                result = _trace(view, delivery, clients)
-                results.append(result)
-        found = result.problems if result else {"": _Problem(NOT_DIAGNOSED, (
-            f"delivery is not checked, because other rules make more than {MOST_TRACED} distinctions"))}
-        if found and view.is_programmed(delivery.values[2]):
-            for client, problem in found.items():
-                kinds, services = problems.setdefault(problem, ({}, set()))
-                kinds[client] = None
-                services.add(port.name)
-    yield from _findings(problems)
-
-
-def _findings(problems: _Problems) -> Iterator[Finding]:
-    """Yield the findings. A cause that certainly breaks some connections is not also mentioned in a note."""
-    certain = {one.text: one for one in problems if one.code.severity == BROKEN}
-    for problem in [one for one in problems if certain.get(one.text, one) != one]:
-        problems[certain[problem.text]][1].update(problems.pop(problem)[1])
-    for problem in [one for one in problems if one.if_certain in certain]:
-        del problems[problem]
-    for (code, text, _if_certain, policies), (clients, services) in problems.items():
-        if code in (POD_NOT_PROGRAMMED, OLD_CALICO_CHAINS):
-            # Their own check can tell a fault from a pod that is just starting.
+        if traced >= MOST_TRACED:
+            yield delivery, {"": unchecked}
             continue
-        if policies:
-            yield code.finding(_DENIED_OUTSIDE if OUTSIDE in clients else _DENIED, policies)
-        who = f"from {' and '.join(sorted(clients))}, " if code == RESTRICTED else ""
-        yield code.finding(who + text, sorted(services))
+        results = by_kind.setdefault(_kind_of(view, delivery), [])
+        result = next((known for known in results if all(map(contains, known.values, delivery.values))), None)
+        if result is None:
+            traced += 1
+            result = _trace(view, delivery, clients)
+            results.append(result)
+        yield delivery, result.problems
+
+
+def _kind_of(view: NodeView, delivery: Delivery) -> Hashable:
+    """Return all that the result of a trace depends on, besides addresses and ports."""
+    port = delivery.port
+    return (delivery.frontend_kind, delivery.endpoint_kind, port.key.protocol, port.external_policy_local,
+            port.is_essential, _serves_other_nodes(view, delivery), contains(view.hosts, delivery.values[2]))
+
+
+def _attributed(view: NodeView, delivery: Delivery, problem: _Problem) -> _Problem:
+    """Return a note instead of a problem that the endpoint's node explains: routes to a failed node are withdrawn."""
+    peer = delivery.endpoint.node_name
+    lacks_route_to_peer = problem.finding.code == NO_ROUTE.name and delivery.endpoint_kind == REMOTE_POD
+    if lacks_route_to_peer and is_unready(view, peer):
+        return _problem_of(Cause(UNCERTAIN, f"no route leads to the pods of {peer}, which is not ready",
+                                 fix=f"Check {peer} first"))
+    return problem
+
+
+def _without_repetitions(problems: Mapping[_Problem, _Affected]) -> dict[_Problem, _Affected]:
+    """Return the problems without the notes about a cause that certainly breaks some connections."""
+    certain = {problem.finding.evidence: problem for problem in problems if problem.finding.severity == BROKEN}
+    kept = {}
+    for problem, affected in problems.items():
+        outage = certain.get(problem.finding.evidence, problem)
+        if outage != problem:
+            problems[outage].services.update(affected.services)
+        elif problem.if_certain not in certain:
+            kept[problem] = affected
+    return kept
+
+
+def _findings(problem: _Problem, affected: _Affected) -> Iterator[Finding]:
+    finding = problem.finding
+    # Their own check can tell a fault from a pod that is just starting.
+    if finding.code in (POD_NOT_PROGRAMMED.name, OLD_CALICO_CHAINS.name):
+        return
+    if problem.policies and finding.code == NETWORK_POLICY.name:
+        text = _DENIED_OUTSIDE if OUTSIDE in affected.clients else _DENIED
+        yield finding._replace(evidence=text).about(problem.policies)
+    if finding.code == RESTRICTED.name:
+        who = f"from {' and '.join(sorted(affected.clients))}, "
+        finding = finding._replace(evidence=who + finding.evidence).caused_by(finding.culprit, who + finding.symptom)
+    yield finding.about(sorted(affected.services))
 
 
 def _trace(view: NodeView, delivery: Delivery, clients: Mapping[str, Sequence[Client]]) -> _Result:
     rules, observer = view.rules_for(delivery), Observer(view.is_own, [])
-    frontend, endpoint = single(delivery.values[0]), single(delivery.values[2])
-    samples = {**clients, NODE_ITSELF: [Client(sender(rules, frontend), ANY)]}
-    if delivery.frontend_kind == CLUSTER_IP:
-        del samples[OUTSIDE]
-    if _serves_other_nodes(view, delivery):
-        # Most CNIs masquerade what pods send to a node.
-        samples[OTHER_NODES] = [*peer_nodes(view), *samples[OTHER_NODES]]
-    elif (delivery.frontend_kind, delivery.endpoint_kind) != (CLUSTER_IP, LOCAL_POD):
-        del samples[OTHER_NODES]
-    if rules.local == LOOPBACK[rules.family]:
-        del samples[NODE_ITSELF]
-    problems: dict[str, _Problem] = {}
-    for kind, sample in samples.items():
-        intent = Intent(view, delivery.port, view.cluster.endpoints[view.family][delivery.port.key], kind,
-                        delivery.frontend_kind, delivery.endpoint_kind)
-        # Other nodes have translated the destination already.
-        address, port = delivery.values[2:] if kind == OTHER_NODES else delivery.values[:2]
-        for client in (one for one in sample if one.address != endpoint or kind == NODE_ITSELF):
-            sent = client.packets(delivery.port.key.protocol, address, port)
-            sent = sent._replace(in_interface=intersect(sent.in_interface, rules.saved_interfaces),
-                                 out_interface=rules.saved_interfaces)
-            problem = _problem(intent, sent, connect(rules, Branch(sent, observer=observer), kind == NODE_ITSELF))
-            if problem is None:
-                problems.pop(kind, None)
-                break
-            if kind not in problems or problems[kind].code == NETWORK_POLICY:
-                problems[kind] = problem
-    observer.comparisons.extend((endpoint, one.address) for one in clients[PODS])
+    endpoints = view.cluster.endpoints[view.family][delivery.port.key]
+    problems = {}
+    for kind, sample in _samples(view, delivery, rules, clients).items():
+        intent = Intent(view, delivery.port, endpoints, kind, delivery.frontend_kind, delivery.endpoint_kind)
+        requests = [_request(rules, delivery, kind, client) for client in sample]
+        if problem := _problem_of_sample(intent, rules, requests, observer):
+            problems[kind] = problem
+    # An endpoint that is one of the clients has another sample, so it needs its own trace.
+    observer.comparisons.extend((single(delivery.values[2]), pod.address) for pod in clients[PODS])
     return _Result(problems, [_equivalent(value, observer) for value in delivery.values])
+
+
+def _samples(view: NodeView, delivery: Delivery, rules: RuleSet,
+             clients: Mapping[str, Sequence[Client]]) -> dict[str, Sequence[Client]]:
+    """Return the clients that use a delivery, by kind."""
+    frontend, _port, endpoint, _target_port = map(single, delivery.values)
+    samples = {PODS: clients[PODS]}
+    if delivery.frontend_kind != CLUSTER_IP:
+        samples[OUTSIDE] = clients[OUTSIDE]
+    elif _serves_other_nodes(view, delivery):
+        # Most CNIs masquerade what pods send to a node.
+        samples[OTHER_NODES] = [*peer_nodes(view), *clients[OTHER_NODES]]
+    elif delivery.endpoint_kind == LOCAL_POD:
+        samples[OTHER_NODES] = clients[OTHER_NODES]
+    # Whether a pod reaches itself has its own check.
+    samples = {kind: [client for client in sample if client.address != endpoint] for kind, sample in samples.items()}
+    knows_own_address = rules.local != LOOPBACK[rules.family]
+    if knows_own_address:
+        samples[NODE_ITSELF] = [Client(sender(rules, frontend), ANY)]
+    return samples
+
+
+def _request(rules: RuleSet, delivery: Delivery, client_kind: str, client: Client) -> Packets:
+    address, port, endpoint, target_port = delivery.values
+    # Other nodes have translated the destination already.
+    if client_kind == OTHER_NODES:
+        address, port = endpoint, target_port
+    sent = client.packets(delivery.port.key.protocol, address, port)
+    return sent._replace(in_interface=intersect(sent.in_interface, rules.saved_interfaces),
+                         out_interface=rules.saved_interfaces)
+
+
+def _problem_of_sample(intent: Intent, rules: RuleSet, requests: Sequence[Packets],
+                       observer: Observer) -> _Problem | None:
+    """Return a problem if all clients of a kind fail, or if one gets through and loses its address."""
+    failures = []
+    for sent in requests:
+        exchanges = connect(rules, Branch(sent, observer=observer), intent.client_kind == NODE_ITSELF)
+        if failure := _problem(intent, sent, exchanges):
+            failures.append(failure)
+        elif not must_keep_address(intent):
+            return None
+        elif loss := lost_address(intent.view, exchanges):
+            return _problem_of(loss)
+    # A rule about single clients is probably intended.
+    if len(failures) < len(requests):
+        return None
+    # A policy for one client must not hide a fault that stops another one.
+    for failure in failures:
+        if failure.finding.code != NETWORK_POLICY.name:
+            return failure
+    return failures[-1] if failures else None
 
 
 def _serves_other_nodes(view: NodeView, delivery: Delivery) -> bool:
@@ -147,21 +234,35 @@ def _problem(intent: Intent, sent: Packets, exchanges: Sequence[Exchange]) -> _P
     if not failing:
         return None
     if len(failing) == len(exchanges):
-        # If one of the ways may be intended, the failure may be.
-        return _merged(min((cause for _branch, cause in failing),
-                           key=lambda cause: (cause.outcome != UNKNOWN, cause.code.severity == BROKEN)))
+        # If one of the ways is unknown or may be intended, so is the failure.
+        return _problem_of(min((cause for _branch, cause in failing),
+                               key=lambda cause: (cause.outcome != UNKNOWN, cause.code.severity == BROKEN)))
     for branch, cause in failing:
-        if not branch.assumptions and as_sent(branch, sent).entered == sent:
-            return _Problem(cause.code, f"at random, {_merged(cause).text}")
+        depends_only_on_chance = not branch.assumptions and as_sent(branch, sent).entered == sent
+        if depends_only_on_chance:
+            return _problem_of(cause, "at random, ")
+    return _conditional_problem(intent.view, failing)
+
+
+def _conditional_problem(view: NodeView, failing: Sequence[tuple[Branch, Cause]]) -> _Problem | None:
+    """Return the problem of connections that fail only under some conditions; None if it is not worth a note."""
     branch, cause = failing[0]
+    alike = [other for other, other_cause in failing if other_cause == cause]
     # A condition has no bearing on a failure that happens with both of its answers.
-    branch = branch._replace(assumptions=tuple(
-        (condition, answer) for condition, answer in branch.assumptions
-        if not _fails_anyway(condition, branch, [other for other, same in failing if same == cause])))
-    reported = conditional(cause, branch, intent.view)
-    if reported == cause or not (branch.assumptions or intent.view.rules.routing):
+    assumptions = tuple((condition, answer) for condition, answer in branch.assumptions
+                        if not _fails_anyway(condition, branch, alike))
+    # Without routes, the trace also tries interfaces that the packets never use.
+    may_be_impossible = not assumptions and not view.rules.routing
+    if may_be_impossible:
         return None
-    return _Problem(reported.code, reported.evidence, cause.evidence if reported.code == UNCERTAIN else "")
+    reported = conditional(cause, branch._replace(assumptions=assumptions), view)
+    # The cause would be no outage even if it were certain.
+    if reported == cause:
+        return None
+    if reported.code == UNCERTAIN:
+        # Nobody should change a firewall for a rule that may never match.
+        return _Problem(reported._replace(fix="").finding(), if_certain=cause.evidence)
+    return _Problem(reported.finding())
 
 
 def _fails_anyway(condition: Assumption, branch: Branch, failing: Sequence[Branch]) -> bool:
@@ -170,10 +271,11 @@ def _fails_anyway(condition: Assumption, branch: Branch, failing: Sequence[Branc
     return any(other.packets == branch.packets and set(other.assumptions) == opposite for other in failing)
 
 
-def _merged(cause: Cause) -> _Problem:
+def _problem_of(cause: Cause, prefix: str = "") -> _Problem:
     """Return a problem whose text is the same for all policies, because a cluster can have thousands."""
-    text = "network policies deny some clients" if cause.code == NETWORK_POLICY else cause.evidence
-    return _Problem(cause.code, text, policies=cause.policies)
+    if cause.code == NETWORK_POLICY:
+        cause = cause._replace(text="network policies deny some clients", step=None)
+    return _Problem(cause._replace(text=prefix + cause.text).finding(), policies=cause.policies)
 
 
 def _equivalent(value: int, observer: Observer) -> Ranges:

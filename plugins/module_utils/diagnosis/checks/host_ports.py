@@ -10,13 +10,17 @@ same port proves that one of them is left over, even if the pods have changed si
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import suppress
 from typing import NamedTuple
 
-from ...cluster.workloads import POD, Pod
+from ...cluster.workloads import POD, SETTLING_SECONDS, Pod
 from ...finding import BROKEN, NOTE, Code, Finding
+from ...netfilter.errors import NetfilterError
 from ...netfilter.rules.text import target_of
 from ...node_state.parts.flows import UDP_FLOWS, UdpFlows
+from ...node_state.parts.listeners import NODE_LISTENERS
+from ...node_state.parts.sysctls import UDP_STREAM_TIMEOUT, UDP_TIMEOUT
 from ...trace.model.packets import Step
 from ...trace.model.ranges import contains, single
 from ...trace.model.routing import UNICAST
@@ -26,7 +30,7 @@ from ..cause import FAILS, UNKNOWN, Cause
 from ..check import Check, Hop
 from ..judge import COMPETING_NAT
 from ..view import NodeView
-from .udp_flows import causes_on_hop, findings_of
+from .udp_flows import DEAD_FLOWS, StaleFlows, cause_of, causes_on_hop, findings_of
 
 _DELETE = "Delete the rule of the old pod. In iptables, delete the jump to its chain in CNI-HOSTPORT-DNAT"
 STALE_HOST_PORT = Code("stale-host-port", BROKEN,
@@ -140,23 +144,103 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
         (step.table, step.chain, step.position) == (mapping.step.table, mapping.step.chain, mapping.step.position)))
 
 
-def _stale_flows(view: NodeView) -> Iterator[tuple[str, UdpFlows]]:
-    """Yield the flows to a host port that follow none of its rules."""
-    by_port = _by_port(view)
+def _flows_to_node(view: NodeView, ports: Collection[int]) -> Iterator[UdpFlows]:
+    """Yield the flows to some ports of the node, except those that follow the rules of a Service."""
     for flows in view.state.read(UDP_FLOWS[view.family]):
-        mappings = [mapping for mapping in by_port.get(("udp", flows.port), ())
-                    if mapping.host_ip in ("", flows.address)]
-        address = address_number(flows.address)
-        # Other local addresses may belong to a DNS cache or to a service, whose rules come first.
-        is_published = contains(view.rules.local, address) and (
-            contains(view.node_addresses, address) or any(mapping.host_ip for mapping in mappings))
-        if mappings and is_published and all(mapping.target != flows.target for mapping in mappings) and (
-                not view.is_programmed(address_number(flows.target))):
-            yield mappings[0].title, flows
+        if flows.port not in ports:
+            continue
+        if contains(view.rules.local, address_number(flows.address)) and not _is_of_service(view, flows):
+            yield flows
+
+
+def _is_of_service(view: NodeView, flows: UdpFlows) -> bool:
+    for port in view.services.ports:
+        if port.key.protocol != "udp":
+            continue
+        if (flows.address, flows.port) == (port.cluster_ip, port.port):
+            return True
+        is_external = flows.port == port.port and flows.address in (*port.external_ips, *port.load_balancer_vips)
+        if is_external or flows.port == port.node_port:
+            # Some load balancers use a host port for the same frontend.
+            return view.is_programmed(address_number(flows.target))
+    return False
+
+
+def _leads_to_pod(view: NodeView, flows: UdpFlows) -> bool:
+    target = address_number(flows.target)
+    return contains(view.pod_networks, target) and not contains(view.hosts, target)
+
+
+def _current_mappings(view: NodeView, mappings: Sequence[_Mapping]) -> Iterator[_Mapping]:
+    """Yield the rules that get new flows, and those behind them whose pod may exist."""
+    tables = set()
+    for mapping in mappings:
+        may_have_pod = POD not in view.workloads.kinds or _pod_of(view, mapping)
+        if mapping.step.table not in tables or (may_have_pod and _is_routed(view, mapping)):
+            yield mapping
+        tables.add(mapping.step.table)
+
+
+def _stale_flows(view: NodeView) -> Iterator[StaleFlows]:
+    """Yield the flows to a host port that do not lead to its pod."""
+    by_port = {port: mappings for (protocol, port), mappings in _by_port(view).items() if protocol == "udp"}
+    for flows in _flows_to_node(view, by_port):
+        mappings = [mapping for mapping in by_port[flows.port] if mapping.host_ip in ("", flows.address)]
+        if not mappings:
+            continue
+        if any(mapping.target == flows.target for mapping in _current_mappings(view, mappings)):
+            continue
+        # Other local addresses may belong to a DNS cache, whose rules come first.
+        is_published = contains(view.node_addresses, address_number(flows.address)) or any(
+            mapping.host_ip for mapping in mappings)
+        if is_published or _leads_to_pod(view, flows):
+            yield _as_stale(view, flows, _pod_of(view, mappings[0]))
+
+
+def _flows_of_former_ports(view: NodeView) -> Iterator[StaleFlows]:
+    """Yield the flows that still lead to a pod, although a process in the node's network has the port now."""
+    mapped = {port for protocol, port in _by_port(view) if protocol == "udp"}
+    # The checks of listeners and of UDP flows report it if these cannot be read.
+    with suppress(NetfilterError):
+        listeners = [listener for listener in view.state.read(NODE_LISTENERS) or () if listener.protocol == "udp"]
+        if not listeners:
+            return
+        for flows in _flows_to_node(view, {listener.port for listener in listeners} - mapped):
+            if not _leads_to_pod(view, flows):
+                continue
+            # A rule that is not portmap's may publish the pod.
+            target = address_number(flows.target)
+            if view.is_programmed(target) or any(view.rules.translations(single(target))):
+                continue
+            if any(listener.port == flows.port and listener.accepts(flows.address) for listener in listeners):
+                yield _as_stale(view, flows, None)
+
+
+def _as_stale(view: NodeView, flows: UdpFlows, owner: Pod | None) -> StaleFlows:
+    """Return flows with their cause. ``owner``: the pod that has the host port now, if it is known."""
+    cause = cause_of(flows)._replace(
+        fix=f"Delete the flows: `conntrack -D -p udp --orig-port-dst {flows.port} --reply-src {flows.target}`")
+    if _leads_to_pod(view, flows):
+        cause = cause._replace(text=f"{cause.text} ({flows.target}, where an earlier pod was)")
+        if owner and _has_outlived_idle_flows(view, owner):
+            cause = cause._replace(code=DEAD_FLOWS)
+    return StaleFlows(f"host port {flows.port}/udp", flows, cause)
+
+
+def _has_outlived_idle_flows(view: NodeView, pod: Pod) -> bool:
+    """Return whether a pod has run for so long that flows to the pod before it exist only if clients still send."""
+    timeouts = [view.state.sysctl(path) for path in (UDP_TIMEOUT, UDP_STREAM_TIMEOUT)]
+    if not (pod.changed and all(timeouts)):
+        return False
+    return view.workloads.read_at - pod.changed > max(map(int, timeouts)) + SETTLING_SECONDS
 
 
 CHECK = Check("host ports", of_family=_of_family, of_hop=_of_hop, needs_pod_routes=False, needs_services=False)
 FLOWS_CHECK = Check("UDP flows of host ports", [UDP_FLOWS], of_family=lambda view: findings_of(_stale_flows(view)),
                     of_hop=lambda hop: causes_on_hop(hop, _stale_flows(hop.view)),
                     applies=lambda view: any(mapping.protocol == "udp" for mapping in _mappings(view)),
-                    needs_services=False)
+                    needs_pod_routes=False, needs_services=False)
+FORMER_PORTS_CHECK = Check(
+    "UDP flows of former host ports", of_family=lambda view: findings_of(_flows_of_former_ports(view)),
+    of_hop=lambda hop: causes_on_hop(hop, _flows_of_former_ports(hop.view)), needs_pod_routes=False,
+    needs_services=False)

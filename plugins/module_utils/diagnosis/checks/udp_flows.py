@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
+from typing import NamedTuple
 
 from ...finding import BROKEN, WARNING, Code, Finding
 from ...node_state.parts.flows import UDP_FLOWS, UdpFlows
@@ -23,16 +24,24 @@ OLD_FLOWS = Code("old-flows", WARNING, "UDP flows lead to an address that is not
                  "answered once, so their clients may no longer use them", _DELETE)
 
 
-def findings_of(stale: Iterable[tuple[str, UdpFlows]]) -> Iterator[Finding]:
-    """Yield the findings about flows, which are given with their subjects."""
+class StaleFlows(NamedTuple):
+    """Flows that do not lead where new ones do."""
+
+    #: The service port or host port.
+    subject: str
+    flows: UdpFlows
+    cause: Cause
+
+
+def findings_of(stale: Iterable[StaleFlows]) -> Iterator[Finding]:
+    """Yield one finding for each cause."""
     subjects: dict[Cause, set[str]] = {}
-    for name, flows in stale:
-        subjects.setdefault(_cause(flows), set()).add(name)
+    for subject, _flows, cause in stale:
+        subjects.setdefault(cause, set()).add(subject)
     return (cause.finding(sorted(names)) for cause, names in subjects.items())
 
 
-def _stale_flows(view: NodeView) -> Iterator[tuple[str, UdpFlows]]:
-    """Yield the flows with the name of their service port."""
+def _stale_flows(view: NodeView) -> Iterator[StaleFlows]:
     if not view.mode.translates_with_rules:
         return
     frontends = {}
@@ -46,7 +55,7 @@ def _stale_flows(view: NodeView) -> Iterator[tuple[str, UdpFlows]]:
         # If the rules differ from the cluster, the flows follow the rules.
         if name and address_number(flows.target) not in valid and _is_stray(view, kind, flows) and (
                 any(map(view.is_programmed, valid))):
-            yield name, flows
+            yield StaleFlows(name, flows, cause_of(flows))
 
 
 def _is_stray(view: NodeView, frontend_kind: str, flows: UdpFlows) -> bool:
@@ -65,7 +74,7 @@ def _is_untranslated(flows: UdpFlows) -> bool:
     return (flows.target, flows.target_port) == (flows.address, flows.port)
 
 
-def _cause(flows: UdpFlows) -> Cause:
+def cause_of(flows: UdpFlows) -> Cause:
     """Return what it means that flows do not lead to an endpoint. A new flow is not affected."""
     where = "were never translated" if _is_untranslated(flows) else "lead to addresses that are no endpoints"
     text = f"UDP flows in the conntrack table {where}"
@@ -74,12 +83,14 @@ def _cause(flows: UdpFlows) -> Cause:
     return Cause(DEAD_FLOWS, f"unanswered {text}", outcome=WORKS)
 
 
-def causes_on_hop(hop: Hop, stale: Iterable[tuple[str, UdpFlows]]) -> Iterator[Cause]:
+def causes_on_hop(hop: Hop, stale: Iterable[StaleFlows]) -> Iterator[Cause]:
     """Yield the causes for those flows that have the destination of a request."""
-    for _name, flows in stale if hop.sent.protocol == single(protocol_number("udp")) else ():
+    if hop.sent.protocol != single(protocol_number("udp")):
+        return
+    for _subject, flows, cause in stale:
         if (single(address_number(flows.address)), single(flows.port)) == (
                 hop.sent.destination, hop.sent.destination_port):
-            yield _cause(flows)._replace(fix=_DELETE.replace("ADDRESS", flows.address))
+            yield cause._replace(fix=cause.fix or _DELETE.replace("ADDRESS", flows.address))
 
 
 def _has_udp(view: NodeView) -> bool:
