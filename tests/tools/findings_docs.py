@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Generate the tables of codes in the manual from the ``Code`` constants: ``findings_docs.py [--check]``."""
+"""Generate the lists of codes in the manual from the ``Code`` constants: ``findings_docs.py [--check]``."""
 
 from __future__ import annotations
 
@@ -12,12 +12,38 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Code
-from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes, readiness_codes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes, definitions, readiness_codes
 
 _DOCS = Path(__file__).resolve().parents[2] / "docs"
-#: A table follows a line with this comment, in any page.
-_MARKER = "<!-- tests/tools/findings_docs.py generates the table of {} -->\n"
-_TABLES = {"the audit": audit_codes, "readiness": readiness_codes}
+#: The generated text follows a line with this comment, in any page.
+_MARKER = "<!-- tests/tools/findings_docs.py generates the {} -->\n"
+#: A code has the first subject whose pattern is in the path of its file.
+_SUBJECTS = {
+    "Real connections": r"/connect/|probe",
+    "Network policies and Felix": r"polic|felix_",
+    "Connection tracking": r"conntrack|flows",
+    "Traffic into and out of the cluster": r"masquerading|egress|host_ports|load_balancer|health_check|client_|reply_",
+    "The pod network": r"/pod_|/networks/|/across/|tunnel|peers|bgp|wireguard|address_conflicts",
+    "Pods, endpoints and DNS": r"workloads|listeners|dns|intent",
+    "Firewalls, routes and sysctls": r"drops|judge|reverse_path",
+    "Services on a node": r"/diagnosis/",
+    "The run, and the comparison of rules": r"",
+}
+
+
+def _sections() -> str:
+    paths = {code.name: path.as_posix() for path, code in definitions()}
+    by_subject: dict[str, list[Code]] = {subject: [] for subject in reversed(_SUBJECTS)}
+    for name, code in audit_codes().items():
+        subject = next(subject for subject, pattern in _SUBJECTS.items() if re.search(pattern, paths[name]))
+        by_subject[subject].append(code)
+    index, entries = ["| subject | codes |", "|---|---|"], []
+    for subject, codes in by_subject.items():
+        index.append(f"| {subject} | {', '.join(f'[{code.name}](#{code.name})' for code in codes)} |")
+        entries += [f"### {subject}", ""]
+        for code in codes:
+            entries += [f"#### {code.name}", "", f"`{code.severity}`: {code.cause}.", "", f"Fix: {code.fix}.", ""]
+    return "\n".join([*index, "", *entries, ""])
 
 
 def _table(codes: Iterable[Code]) -> str:
@@ -32,15 +58,17 @@ def main() -> int:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--check", action="store_true", help="write nothing")
     only_check, problems = parser.parse_args().check, []
-    for name, read_codes in _TABLES.items():
-        marker, codes = _MARKER.format(name), read_codes().values()
+    # Each with a pattern for the lines that it replaces.
+    for name, text, old_line in (("rest of this section", _sections(), r"(?!## ).*"),
+                                 ("table of readiness", _table(readiness_codes().values()), r"\|.*")):
+        marker = _MARKER.format(name)
         pages = [page for page in _DOCS.glob("*.md") if marker in page.read_text(encoding="utf-8")]
-        if codes and not pages:
+        if not pages:
             problems.append(f"No page in docs has the line {marker.strip()}")
         for page in pages:
             current = page.read_text(encoding="utf-8")
             before, _marker, rest = current.partition(marker)
-            generated = before + marker + _table(codes) + re.sub(r"\A(\|.*\n)*", "", rest)
+            generated = before + marker + text + re.sub(rf"\A({old_line}\n)*", "", rest)
             if not only_check:
                 page.write_text(generated, encoding="utf-8")
             elif generated != current:

@@ -12,6 +12,6 @@ from support.fleet import TOP
 
 
 def test_each_finding_is_documented_with_its_severity():
-    rows = re.findall(r"^\| `([a-z-]+)` \| (error|broken|drift|unknown|info|note|warning) \|",
+    rows = re.findall(r"^#### ([a-z-]+)\n\n`(error|broken|drift|unknown|info|note|warning)`: ",
                       (TOP / "docs/findings.md").read_text(), re.MULTILINE)
     assert dict(rows) == {name: code.severity for name, code in audit_codes().items()}
