@@ -673,6 +673,15 @@ releases:
           and may create network namespaces, which it needs on a node where other
           programs change nftables all the time.
       bugfixes:
+        - A plan names a switch of Calico's dataplane also on a node without a last-applied
+          configuration.
+        - A plan no longer says that all clients of a service are masqueraded if pods
+          keep their address. The result has the masqueraded clients in ``masqueraded_from``.
+        - A program that is only known by an interface or a table is no longer called
+          running.
+        - After Ctrl-C, SIGTERM or SIGHUP, the playbooks name an armed guard also
+          on the terminal, because the same signal ends ``tee``. They also name a
+          guard that was being armed at that moment.
         - All modules - a list that the kernel ends with an error is no longer taken
           for an empty one.
         - All modules and the node agent - a command such as ``iptables-restore``
@@ -685,6 +694,32 @@ releases:
           finish while another program, such as fail2ban or Felix, changes nftables
           many times a second. With many rules they waited without limit, and a guard
           did not roll back.
+        - All playbooks fail if ``--tags``, ``--skip-tags`` or ``--start-at-task``
+          would run only a part of them, or nothing at all. Before, an emptied ``verify``
+          or ``apply`` succeeded. A playbook of your own can still select or leave
+          out a whole imported playbook by a tag.
+        - An encrypted file in the directory of a cluster was skipped with a warning,
+          so its objects lost their rules. It is now read, and it is an error if the
+          run has no password for it.
+        - If ``ipset save`` hangs, the module no longer goes on to read each set,
+          but reports it.
+        - Molecule scenario for users - a misspelled or invalid variable of any host
+          fails the run. The setting ``own_variables`` lists variables that have another
+          purpose.
+        - Molecule scenario for users - verify fails if the variables have changed
+          since converge, instead of testing the old rules.
+        - Molecule scenarios - the containers work on machines with AppArmor, such
+          as Debian and Ubuntu. They also run without SELinux separation.
+        - The effects of a plan for Calico's rules in iptables take the nftables tables
+          of Calico and kube-proxy into account. Ranges that these already block are
+          no longer listed as newly dropped.
+        - The playbook ``apply`` refuses a switch such as ``nodenet_commit_confirm``
+          that is neither true nor false, and a probe whose ``retries`` or ``delay``
+          is no number. Before, such a switch counted as false.
+        - With ``expect_plan`` or ``refuse``, a module that must plan again while
+          it writes, as on a busy node, writes only what is left of the checked plan.
+          If another program has changed its chains meanwhile, it undoes the run and
+          fails.
         - With ``remember=true`` and one family in ``families``, ``state=absent``
           keeps the other family in the last-applied configuration, and ``state=present``
           warns if the other family is no longer restored.
@@ -717,12 +752,52 @@ releases:
           a playbook waiting for ever. It fails after ``nodenet_node_timeout`` (240
           seconds for one command, more in large clusters), and the other nodes are
           reported. Raise the variable if one of your probes takes longer.
+        - prerequisites role - it no longer sets ``route_localnet`` on a node whose
+          service rules cannot be read. It warns.
+        - prerequisites role - on release 10 of the Red Hat family, it installs ``kernel-modules-extra``
+          also in nftables mode.
         - remove playbook - if one module fails, healing no longer restores the rules
           that other modules have removed.
         - verify, plan, collect, nftables_readiness - after Ctrl-C or SIGTERM, the
           reports have the results of the finished nodes. Only the other nodes are
           errors.
+      major_changes:
+        - With ``nodenet_strict`` set to true, ``apply`` demands a reviewed plan,
+          a probe and a guard. It refuses hosts that are no Nodes, and dropped or
+          rejected connections that the plan did not show. The example inventory sets
+          it.
       minor_changes:
+        - A host that the inventory knows by its FQDN or by an address finds its Node,
+          in the modules, roles, playbooks and audits. This also applies if ``node_name``
+          only repeats the inventory's name. If several Nodes fit, the task fails.
+        - Exports, saved files and archives on the controller can be encrypted with
+          Ansible Vault.
+        - If a module fails without root or the capability ``NET_ADMIN``, its message
+          says so, and names ``become``.
+        - Molecule scenario for users - each different set of variables gets a container,
+          up to 6 unless ``max_hosts`` is set. The step verify names the hosts whose
+          variables were not tested. The step converge replaces the containers if
+          other hosts are chosen.
+        - Molecule scenario for users - each run writes ``nodenet-junit.xml`` to the
+          scenario's directory, also if it fails.
+        - The collection no longer depends on ``ansible.posix``.
+        - The file ``plan.json`` has format 3, with the dropped and rejected connections
+          that the plan shows. Older plans are still accepted, and count as plans
+          that have shown none.
+        - 'The modules that change rules return ``is_node: false`` for a host that
+          is no Node of the cluster. Such hosts stand first in a plan, with a warning.'
+        - The new effect ``unblocked`` means that connections to unused service addresses
+          are no longer dropped or rejected. A plan shows it as harmful, and ``refuse``
+          accepts it. Such changes were counted as ``delivered``.
+        - The playbook ``molecule_init`` also writes ``requirements.yml`` and a CI
+          file if ``nodenet_ci`` is ``github`` or ``gitlab``. Molecule then tests
+          each pull request, and a protected job publishes the plan. See ``docs/ci.md``.
+        - The playbooks ``plan`` and ``apply`` run all modules of a node in one task,
+          so their output is much shorter. The guard of a node is armed right before
+          its rules are written.
+        - '``plan.md`` and ``plan.html`` say which inventory, limit, batches, guard,
+          probes and refusals apply, and whether the window is strict. ``plan_report``
+          has the option ``window`` for that.'
         - calico_masq, floating_ip, kube_nat_chains, service_loop_block - ``state=absent``
           with inline entries warns and names the other entries that it removes. So
           does a loop whose items replace each other.
@@ -736,9 +811,14 @@ releases:
           in audits of IPVS mode. Last-applied configurations have format 5.
         - node_agent - ``state=forgotten`` deletes the last-applied configurations
           of the modules in the new option ``modules``.
+        - persistence role - it is one task, with one call to a node on which nothing
+          changes.
         - persistence role - systemd ends a restore or a check after ``persistence_timeout``,
           600 seconds by default.
         - playbooks - the progress names the nodes that a task waits for.
+        - prerequisites role - it is one task, with one call to a node that needs
+          no package. It warns if another file overrides one of its sysctls at boot.
+        - roles - they have the tag ``nodenet``, and the tag of their name.
       release_summary: Each tool, request and node has a time limit, and a guard rolls
         back also on a node where other programs change nftables all the time. The
         Calico modules can manage single entries, and the rules follow kube-proxy's
@@ -747,9 +827,22 @@ releases:
       - 0.3.0.yml
       - api-time-limits.yml
       - busy-node.yml
+      - ci-vault-become.yml
       - feature-gates.yml
       - hangs.yml
+      - molecule-variables.yml
       - node-timeout.yml
+      - plan-review.yml
+      - roles-one-task.yml
       - single-entries.yml
       - stored-configuration.yml
-    release_date: '2026-12-26'
+      - strict-window.yml
+      - whole-playbooks.yml
+    modules:
+      - description: Do the work of the role persistence
+        name: persist_rules
+        namespace: ''
+      - description: Do the work of the role prerequisites
+        name: prepare_node
+        namespace: ''
+    release_date: '2026-12-27'
