@@ -25,6 +25,8 @@ class ActionModule(ActionBase):
 
     TRANSFERS_FILES = True
     _requires_connection = True
+    #: See ``execute_module``. A task of the playbooks that runs several modules sets it.
+    shares_payload = False
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
@@ -44,7 +46,7 @@ class ActionModule(ActionBase):
                 arguments.setdefault("controller", _user_and_host())
             if state in ("armed", "present"):
                 arguments.update(send_agent(self, arguments))
-            run_module = partial(execute_module, self, arguments, task_vars)
+            run_module = partial(execute_module, self, arguments, task_vars, self.shares_payload)
             if module == "commit_guard":
                 host = str(self._task.delegate_to or (task_vars or {})["inventory_hostname"])
                 result = noting_guard(host, arguments, bool(self._task.check_mode), run_module)

@@ -36,6 +36,8 @@ class ActionModule(ActionBase):
 
     TRANSFERS_FILES = True
     _requires_connection = True
+    #: See ``execute_module``. A task of the playbooks that runs several modules sets it.
+    shares_payload = False
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
@@ -60,7 +62,7 @@ class ActionModule(ActionBase):
                 is_own_host = not self._task.delegate_to and not arguments.get("saves")
                 arguments["node_candidates"] = node_candidates(source.path, arguments.get("node_name"),
                                                                Variables.of_task(self, variables), is_own_host)
-            result = execute_module(self, arguments, variables)
+            result = execute_module(self, arguments, variables, self.shares_payload)
             if source and result.get("traffic"):
                 name_endpoints(result["traffic"], source.pod_names)
             warnings = list(result.pop(WARNINGS, None) or ())

@@ -231,11 +231,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec=GuardOptions.argument_spec(),
-        required_if=[("state", "armed", ("run_id", "agent", "agent_sha256")), ("state", "confirmed", ("run_id",))],
-        supports_check_mode=True,
-    )
+    module = AnsibleModule(**GuardOptions.module_arguments(), supports_check_mode=True)
     exit_with(module, lambda: run(GuardOptions.from_params(module.params, module.check_mode), module.warn))
 
 

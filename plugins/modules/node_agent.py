@@ -128,11 +128,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_agent 
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec=NodeAgentOptions.argument_spec(),
-        required_if=[("state", "present", ("agent", "agent_sha256"))],
-        supports_check_mode=True,
-    )
+    module = AnsibleModule(**NodeAgentOptions.module_arguments(), supports_check_mode=True)
     exit_with(module, lambda: run(NodeAgentOptions.from_params(module.params, module.check_mode), module.warn))
 
 

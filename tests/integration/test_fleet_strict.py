@@ -1,10 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""nodenet_strict, and the length of the output of apply.yml."""
+"""nodenet_strict, and the output and the cost of apply.yml."""
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -108,3 +109,14 @@ def test_an_apply_on_three_nodes_prints_at_most_150_lines(fleet: Fleet) -> None:
     run = fleet.playbook("apply", **PLAN).ok()
     assert run.stdout.endswith("\n3 nodes: 3 changed\n")
     assert len(run.text.splitlines()) <= 150, run.text
+
+
+@pytest.mark.slow
+def test_ansible_packs_one_module_to_find_that_a_node_is_unchanged(fleet: Fleet) -> None:
+    variables = {"nodenet_strict": False, "node_calico_nat": True, "calico_nat_floating_ip_mappings": [],
+                 "calico_nat_service_loop_block_cidrs": ["10.96.0.0/12"]}
+    fleet.playbook("apply", "--limit", "node1", **variables).ok()
+    run = fleet.playbook("apply", "--limit", "node1", "-vvv", **variables).ok()
+    decision = run.stdout.partition("TASK [Determine the changes]")[2].partition("TASK [")[0]
+    files = re.findall(r"Using module file (\S+)", decision)
+    assert (run.changed(), len(files), len(set(files))) == (False, 7, 1)

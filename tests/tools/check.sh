@@ -34,7 +34,7 @@ fast_checks() {
     (cd "$VENV/collections" && MYPYPATH=. mypy --config-file "$top/pyproject.toml" --cache-dir "$top/.mypy_cache" \
         -p ansible_collections.metal.nodenet.plugins)
     section 'vermin: code for nodes runs with Python 3.9'
-    vermin -q --no-tips -t=3.9- --violations plugins/module_utils plugins/modules \
+    vermin -q --no-tips -t=3.9- --violations plugins/module_utils plugins/modules playbooks/library \
         molecule/shared/files/packets.py molecule/shared/files/rules.py
     section 'yamllint: style of YAML files'
     yamllint --strict .

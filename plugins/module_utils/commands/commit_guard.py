@@ -59,6 +59,13 @@ class GuardOptions(AgentOptions):
     diff_limit: int = option("int", 5000)
     controller: str = option("str", "")
 
+    @classmethod
+    def module_arguments(cls) -> dict[str, Any]:
+        """Return the keyword arguments of ``AnsibleModule``."""
+        return {"argument_spec": cls.argument_spec(),
+                "required_if": [("state", "armed", ("run_id", "agent", "agent_sha256")),
+                                ("state", "confirmed", ("run_id",))]}
+
     @property
     def run(self) -> str:
         """The id of the run; empty if the option is not set."""

@@ -67,6 +67,11 @@ class NodeAgentOptions(AgentOptions):
     state: str = option("str", "present", choices=["present", "absent", "forgotten"])
     modules: Sequence[str] = option("list", list(MODULE_ORDER), elements="str", choices=list(MODULE_ORDER))
 
+    @classmethod
+    def module_arguments(cls) -> dict[str, Any]:
+        """Return the keyword arguments of ``AnsibleModule``."""
+        return {"argument_spec": cls.argument_spec(), "required_if": [("state", "present", ("agent", "agent_sha256"))]}
+
 
 def run(options: NodeAgentOptions, warn: Callable[[str], None]) -> dict[str, Any]:
     """Run the module ``node_agent`` and return its result. Raises ``NetfilterError``."""

@@ -95,7 +95,7 @@ class NodeModules:
         return list(self._outcome_of(self._run_on_state_dir, "node_agent", arguments, {}).get("stored", ()))
 
     def _run_on_state_dir(self, module: str, arguments: Mapping[str, Any], names: Mapping[str, str]) -> dict[str, Any]:
-        action = load_action(self._action, "commit_guard", module, arguments, self._templar)
+        action = self._load("commit_guard", module, arguments)
         if module == "node_agent":
             action._task.check_mode = True
         self._values["nodenet_task_options"] = {"state_dir": "node_state_dir", **names}
@@ -104,11 +104,16 @@ class NodeModules:
     def _run_module(self, module: str, demands: Demands) -> dict[str, Any]:
         options = node_options(module, self._variables)
         add_demands(module, options, demands)
-        action = load_action(self._action, KUBE_PROXY, module, options.values, self._templar)
+        action = self._load(KUBE_PROXY, module, options.values)
         if demands.only_checks:
             action._task.check_mode, action._task.diff = True, False
         result = dict(action.run_module(options, self._values))
         return with_options(module, options.values, result) if demands.review and not result.get("failed") else result
+
+    def _load(self, plugin: str, module: str, arguments: Mapping[str, Any]) -> Any:
+        action = load_action(self._action, plugin, module, arguments, self._templar)
+        action.shares_payload = True
+        return action
 
     def _outcome_of(self, run: Any, *arguments: Any) -> dict[str, Any]:
         try:

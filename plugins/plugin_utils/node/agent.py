@@ -9,10 +9,14 @@ import tempfile
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.installed_agent import AGENT_OUTDATED
+from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import MODULE_OPTION
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import AGENT
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive import agent_archive
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.transfer import ensure_on_node, remote_state_dir
+
+#: It is in ``playbooks/library``, so only the tasks of the playbooks find it.
+_SHARED_MODULE = "ansible.legacy.nodenet_module"
 
 
 def send_agent(action: Any, arguments: dict[str, Any]) -> dict[str, str]:
@@ -26,13 +30,20 @@ def send_agent(action: Any, arguments: dict[str, Any]) -> dict[str, str]:
     return {"agent": path, "agent_sha256": sha256}
 
 
-def execute_module(action: Any, arguments: dict[str, Any], variables: dict[str, Any] | None) -> dict[str, Any]:
-    """Run the module of a task. If the node's agent could not read what it stores, upgrade the agent first."""
-    result = run_on_node(action, None, arguments, variables)
+def execute_module(action: Any, arguments: dict[str, Any], variables: dict[str, Any] | None,
+                   shares_payload: bool) -> dict[str, Any]:
+    """Run the module of a task. If the node's agent could not read what it stores, upgrade the agent first.
+
+    ``shares_payload``: run it through the module that contains all modules of the playbooks.
+    """
+    module = None
+    if shares_payload:
+        module, arguments = _SHARED_MODULE, {**arguments, MODULE_OPTION: action._task.action.rpartition(".")[2]}
+    result = run_on_node(action, module, arguments, variables)
     if result.get(AGENT_OUTDATED):
         result = run_on_node(action, "metal.nodenet.node_agent",
                              {"state_dir": remote_state_dir(arguments).path, **send_agent(action, arguments)},
                              variables)
         if not result.get("failed"):
-            result = {**run_on_node(action, None, arguments, variables), "changed": True}
+            result = {**run_on_node(action, module, arguments, variables), "changed": True}
     return result
