@@ -232,11 +232,7 @@ from ..module_utils.commands.module_exit import exit_with
 
 def main() -> None:
     """Run the module."""
-    module = AnsibleModule(
-        argument_spec=GuardOptions.argument_spec(),
-        required_if=[("state", "armed", ("run_id", "agent", "agent_sha256")), ("state", "confirmed", ("run_id",))],
-        supports_check_mode=True,
-    )
+    module = AnsibleModule(**GuardOptions.module_arguments(), supports_check_mode=True)
     exit_with(module, lambda: run(GuardOptions.from_params(module.params, module.check_mode), module.warn))
 
 
