@@ -9,11 +9,14 @@ import shutil
 from pathlib import Path
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import WORKLOADS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads
 from support.explain import explain
 from support.network_audits import alarms_of, audit_states, captured, states_of
 from support.pod_network import Seen, check_healthy, everywhere, object_of
 from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 from support.waiting import wait_until
+from support.workloads import pod
 
 BRIEFLY = 0.1
 SIDE_TABLE = "ip route add default via 192.0.2.254 table 100; ip rule add from 203.0.113.7 lookup 100; "
@@ -126,3 +129,15 @@ def test_a_program_that_is_gone_is_a_warning(start_cluster, running, gone):
             wait_until(lambda pid=process.pid: Path(f"/proc/{pid}/comm").read_text() == "sleep\n", name)
     alarms = Seen(cluster).alarms
     assert alarms.keys() == {("node2", "agent-gone")} and gone in alarms["node2", "agent-gone"].evidence
+
+
+@pytest.mark.slow
+def test_the_clients_on_a_bridge_are_real_pods(start_cluster):
+    cluster = start_cluster(FLANNEL, count=2)
+    cluster.run("node1", "iptables -P FORWARD DROP; iptables -A FORWARD ! -i cni0 -j ACCEPT;"
+                         "iptables -A FORWARD -s 10.244.1.10,10.244.1.20 -j ACCEPT")
+    assert cluster.connects("client1", "10.96.0.2")
+    states = states_of(captured(cluster.nodes))
+    pods = [pod("client", "10.244.1.20"), pod("server", "10.244.1.10")]
+    states["node1"].facts[WORKLOADS.key] = ClusterWorkloads([*cluster.items, *pods]).of_node("node1")
+    assert alarms_of(audit_states(cluster.items, states, cluster.folder)) == {}

@@ -152,7 +152,8 @@ def test_an_interface_that_saved_files_lack_gives_no_share(hosts: Hosts, tmp_pat
     (tmp_path / "node1.iptables-save").write_text(hosts["node1"].save("ipv4"))
     question = look_up(parse_names("shop/cart", "default/web1"), ITEMS)
     follower = follow(question, lambda node: SavedState(str(tmp_path / node)))
-    _check(answer_of(follower, {}).summary, "It depends on: the source address or an interface on node1")
+    answer = answer_of(follower, {})
+    assert (answer.summary, [label for label, _text in answer.details]) == ("Unknown.", ["Missing"])
 
 
 def test_the_result_has_the_findings_with_their_nodes(hosts: Hosts, tmp_path: Path) -> None:
@@ -165,7 +166,7 @@ def test_the_result_has_the_findings_with_their_nodes(hosts: Hosts, tmp_path: Pa
         assert progress.advance(str, lambda node: traced.append(node) or proxy_params({})) == {}
     assert traced == ["node1", "node2"]
     assert [(one["code"], one["nodes"], one["subject"]) for one in _answer(progress)["findings"][:2]] == [
-        ("blocked", ["node2"], ["default/ingress:main"]), ("not-diagnosed", ["node3"], ["default/ingress:main"])]
+        ("blocked", ["node2"], ["default/ingress:main"]), ("not-diagnosed", ["node1"], ["default/ingress:main"])]
 
 
 def test_a_probe_uses_only_pods_of_its_node(hosts: Hosts) -> None:

@@ -134,7 +134,7 @@ def test_a_host_port(cluster):
 
 
 @pytest.mark.slow
-def test_a_gateway_is_trusted_only_if_all_pod_traffic_is_left_to_it(cluster):
+def test_a_gateway_is_not_trusted_to_know_the_pods(cluster):
     for item in cluster.items:
         item["metadata"].pop("annotations", None)
     cluster.run("outside", "sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 "
@@ -147,7 +147,7 @@ def test_a_gateway_is_trusted_only_if_all_pod_traffic_is_left_to_it(cluster):
     cluster.run("node2", "ip route del 10.244.1.0/24; ip route del 10.244.3.0/24")
     cluster.run("node3", "ip route del 10.244.1.0/24; ip route del 10.244.2.0/24")
     assert cluster.connects("client1", "10.96.0.2")
-    assert _ask(cluster, POD, "default/web2")[0].word == "yes"
+    assert _ask(cluster, POD, "default/web2")[0].word == "unknown"
 
 
 @pytest.mark.slow
@@ -178,7 +178,7 @@ def test_saved_rules_alone(cluster, tmp_path):
     for name, node in cluster.nodes.items():
         (tmp_path / f"{name}.iptables-save").write_text(node.save("ipv4"))
     word, text = ask("default/web2")
-    assert word == "yes" and re.search(r"Not checked: .*the routes and sysctls of node\[1-2\]", text), text
+    assert word == "unknown" and re.search(r"Missing: .*route show table all.*sysctl net", text), text
     assert ask(f"{CLIENT}:80")[0] == "unknown"
 
 
@@ -196,7 +196,7 @@ def test_a_table_that_cannot_be_read_leaves_the_answer_open(cluster):
 
     states["node2"].table = table
     [path] = explain(cluster.items, states.get, POD, "default/web2").paths
-    assert (path.status, path.problem.cause.text) == ("unknown", "the nftables table inet guard is not evaluated")
+    assert (path.status, path.problem.cause.text) == ("unknown", "these tables could not be read: inet guard")
 
 
 @pytest.mark.slow

@@ -64,7 +64,7 @@ def test_the_rule_of_a_vpn_is_not_blamed_for_local_pods(wired, tmp_path, has_vpn
     if has_vpn:
         wired.node.exec("sh", "-ec", "ip tuntap add vpn0 mode tun; ip addr add 100.64.0.1/32 dev vpn0")
     path = run(wired, tmp_path, f"{VPN}{RULES}{command} > node1.ip-addr")
-    assert ask(wired, path).word == "yes"
+    assert [label for label, _text in ask(wired, path).details] == ["Missing"]
     findings = audit_saved(objects(wired), path, **OPTIONS)["findings"]
     blaming = [finding for finding in findings if "vpn0" in finding["evidence"]]
     assert has_vpn or not blaming

@@ -13,7 +13,7 @@ from ..netfilter.kernel.routes import PAIRS
 from ..netfilter.model import IPV4, IPV6
 from ..trace.evaluate.connection import arrival_interface
 from ..trace.model.packets import NEW, Packets
-from ..trace.model.ranges import ANY, Ranges, interface_names, intersect, single, subtract, union
+from ..trace.model.ranges import ANY, Ranges, interface_names, intersect, only, single, subtract, union
 from ..trace.model.routing import UNICAST
 from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
 from .view import REMOTE_POD, NodeView
@@ -91,7 +91,16 @@ def _pods(view: NodeView) -> Iterator[Client]:
                 for name in route.interfaces):
             network = network_ranges(route.network)
             if not intersect(network, view.node_addresses):
-                yield from (Client(one, interface_names(route.interfaces[0])) for one in host_in(view, network))
+                yield from (Client(pod, interface_names(route.interfaces[0])) for pod in _pods_in(view, network))
+
+
+def _pods_in(view: NodeView, network: Ranges) -> list[Ranges]:
+    """Return the addresses of Pods. A policy engine can accept only those, so a free one is the second choice."""
+    if only(network) is not None:
+        return host_in(view, network)
+    settled = (pod for pod in view.workloads.pods if pod.is_settled and not pod.is_host_network)
+    known = [address for pod in settled if (address := intersect(view.addresses(pod.addresses), network))]
+    return known if len(known) > 1 else [*known, *host_in(view, network)]
 
 
 def _outside(view: NodeView) -> list[Ranges]:

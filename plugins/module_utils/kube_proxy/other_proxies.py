@@ -27,11 +27,6 @@ def replacing_proxies(node: NodeState) -> list[OtherProgram]:
     return _by_interface(node, _REPLACEMENT_INTERFACES)
 
 
-def ebpf_dataplanes(node: NodeState) -> list[str]:
-    """Return the programs that handle the packets of pods with eBPF."""
-    return [_REPLACEMENT_INTERFACES[name] for name in ("cilium_host", "bpfin.cali") if name in node.interfaces()]
-
-
 def _by_interface(node: NodeState, names: dict[str, str]) -> list[OtherProgram]:
     existing = node.interfaces()
     return [OtherProgram(name, f"interface {interface}") for interface, name in names.items() if interface in existing]

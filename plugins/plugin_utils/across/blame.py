@@ -27,7 +27,9 @@ def with_blame_moved(by_host: Mapping[str, Sequence[Finding]],
     """Return the findings of each host. A node keeps its own unless other nodes explain all of its missing routes."""
     findings = dict(by_host)
     for node, reasons in _reasons(summaries).items():
-        if not all(reasons.values()):
+        # In a merged report, the user may have ignored the symptom, or the blame has been moved before.
+        has_symptom = any(finding.code == NO_PEER_ROUTE.name for finding in by_host[summaries.hosts[node]])
+        if not has_symptom or not all(reasons.values()):
             continue
         host, peers = summaries.hosts[node], sorted({peer for _family, peer in reasons})
         note = PEER_AT_FAULT.finding(f"there is no route to the pods of {first_names(peers)}, because BGP fails there")

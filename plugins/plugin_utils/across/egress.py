@@ -5,19 +5,19 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
 
 from ...module_utils.diagnosis.checks.egress import KEPT, MASQUERADED, STOPPED, TOPIC, Egress
 from ...module_utils.diagnosis.drops import BLOCKED
 from ...module_utils.diagnosis.intent import RESTRICTED
 from ...module_utils.diagnosis.masquerading import MASQUERADE_MISSING, POD_ADDRESS_KEPT
+from ...module_utils.diagnosis.networks.all_cnis import CNIS
 from ...module_utils.finding import Finding
 from ...module_utils.netfilter.model import FAMILIES
 from .check import AcrossCheck, Summaries
 
 #: Chains of programs that run on each node with the same settings. One node with such a rule shows what is meant.
-_CLUSTER_WIDE = re.compile(r"FLANNEL-|postrtg|CNI-|masq_checks|IP-MASQ|KIND-MASQ|WEAVE|ANTREA-|AWS-SNAT")
+_CLUSTER_WIDE = tuple(prefix for cni in CNIS for prefix in cni.masquerading_chains)
 
 
 def _run(summaries: Summaries) -> Iterator[tuple[str, Finding]]:
@@ -41,7 +41,7 @@ def _stopped(nodes: Mapping[str, Egress]) -> Iterator[tuple[str, Finding]]:
 def _not_masqueraded(nodes: Mapping[str, Egress]) -> Iterator[tuple[str, Finding]]:
     masquerading = [egress for egress in nodes.values() if egress.state == MASQUERADED]
     kept = {node: egress for node, egress in nodes.items() if egress.state == KEPT}
-    by_cni = [egress for egress in masquerading if _CLUSTER_WIDE.match(egress.chain)]
+    by_cni = [egress for egress in masquerading if egress.chain.startswith(_CLUSTER_WIDE)]
     for node, egress in kept.items():
         if by_cni or len(masquerading) > len(kept):
             finding = MASQUERADE_MISSING.finding(f"{egress.evidence}. Other nodes masquerade them")

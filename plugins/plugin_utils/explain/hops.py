@@ -17,6 +17,7 @@ from ...module_utils.diagnosis.intent import Intent, endpoint_of
 from ...module_utils.diagnosis.judge import conditional, judge
 from ...module_utils.diagnosis.pod_network.evidence import hidden_dataplane, unattached_pod
 from ...module_utils.diagnosis.pod_network.facts import NO_PEER_ROUTE
+from ...module_utils.diagnosis.policies.denial import NETWORK_POLICY, denial_of
 from ...module_utils.diagnosis.view import REMOTE_POD, NodeView
 from ...module_utils.trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from ...module_utils.trace.model.packets import NEW, Branch, Packets
@@ -80,18 +81,24 @@ def ways_through(question: Question, view: NodeView, request: Request) -> Iterat
     verdicts = [misdirected(hop) or judge(hop.exchange, hop.intent) for hop in hops]
     working = {_target(hop) for hop, verdict in zip(hops, verdicts) if not verdict}
     has_open_fields, unread = _has_open_fields(exchanges), unread_input(view)
-    for hop, verdict in zip(hops, verdicts):
+    # Without routes, a trace also enters the chains of other pods.
+    guesses = [bool(verdict and verdict.code == NETWORK_POLICY and denial_of(view, hop.exchange).is_guess)
+               for hop, verdict in zip(hops, verdicts)]
+    for hop, verdict, is_guess in zip(hops, verdicts, guesses):
         branch = hop.exchange.request.branch
         # That other endpoints are reached does not make the failure of this one uncertain.
         can_work = _target(hop) in working or (bool(working) and _target(hop) not in question.endpoints)
         is_conditional = bool(branch.assumptions or has_open_fields) and can_work
-        if unread and verdict and (is_conditional or may_decide(view, hop, verdict)):
+        if unread and verdict and (is_conditional or is_guess or may_decide(view, hop, verdict)):
             yield _way(hop, [unread], has_open_fields)
             continue
         if verdict and is_conditional:
             verdict = conditional(verdict, branch, view)
         # A check knows the reason behind what the judge sees, such as the option that closes a node port.
         causes = [*hop_causes(hop), *causes_between(request.side, hop)]
+        if unread:
+            # One line asks for all input.
+            causes = [cause for cause in causes if cause.code != NOT_DIAGNOSED]
         yield _way(hop, [*causes, *filter(None, [verdict or unread or _not_shown(hop)])], has_open_fields)
 
 

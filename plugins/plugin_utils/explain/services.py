@@ -127,12 +127,12 @@ def _select(lookup: Lookup, name: str, offered: Sequence[AskedFrontend]) -> Aske
 def _to_headless(lookup: Lookup, service: ProxyObject, slices: Sequence[Mapping[str, Any]] | None) -> Destination:
     """Return the ready endpoints, whose addresses DNS gives to clients. These can use any port of the pods."""
     numbered, source = lookup.target.numbered_port, lookup.source
-    replaced = {}
     if numbered and not any(lookup.target.selects(*port) for port in _ports(service)):
         port_name, (number, protocol) = "", numbered
-        replaced["ports"] = [{"name": "", "port": number, "protocol": protocol.upper()}]
     else:
         port_name, number, protocol = _select_port(lookup, service)
+    # Nothing translates the port, so the targetPort in the slices has no effect.
+    replaced = {"ports": [{"name": port_name, "port": number, "protocol": protocol.upper()}]}
     # kube-proxy ignores slices with the label of a headless Service.
     cluster = read_newest([{**raw, **replaced, "metadata": {**raw["metadata"], "labels": {SERVICE_LABEL: service.name}}}
                            for raw in slices or ()])

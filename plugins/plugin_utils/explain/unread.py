@@ -41,7 +41,7 @@ def unread_input(view: NodeView) -> Cause | None:
 
 
 def may_decide(view: NodeView, hop: Hop, verdict: Cause) -> bool:
-    """Return whether a table that was not read could prevent a failure, by translating the request."""
+    """Return whether what was not read could prevent a failure, or give it another cause."""
     if verdict.code in (NO_ENDPOINTS, NO_LOCAL_ENDPOINTS) and verdict.step:
         return False
     is_untranslated = not hop.exchange.request.branch.original and hop.intent.client_kind != OTHER_NODES

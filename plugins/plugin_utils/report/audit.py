@@ -35,6 +35,8 @@ from ...module_utils.finding import (
 )
 from ...module_utils.messages import printable
 from ..across.all_checks import findings_across
+from ..across.blame import with_blame_moved
+from ..across.check import Summaries
 from ..all_codes import audit_codes
 from .alike import Rewrite, merge_alike
 from .culprits import join_by_culprit
@@ -191,7 +193,15 @@ def read_audit(results: Path, hosts: Iterable[str], errors: Mapping[str, str], n
         modules = read_host(results / host, now)
         verdicts[host] = _verdict(modules, errors.get(host, ""))
         summaries.update((host, module.summary) for module in modules if module.summary)
-    return with_findings(Audit(verdicts, summaries), findings_across(summaries))
+    return with_blame(with_findings(Audit(verdicts, summaries), findings_across(summaries)))
+
+
+def with_blame(audit: Audit) -> Audit:
+    """Return an audit in which no node is broken for the fault of another."""
+    moved = with_blame_moved({host: verdict.findings for host, verdict in audit.hosts.items()},
+                             Summaries(audit.summaries))
+    return audit._replace(hosts={host: verdict._replace(findings=tuple(dict.fromkeys(moved[host])))
+                                 for host, verdict in audit.hosts.items()})
 
 
 def with_findings(audit: Audit, by_host: Mapping[str, Iterable[Finding]]) -> Audit:

@@ -17,7 +17,7 @@ from ...module_utils.finding import FAILED, NOT_COMPARED, OK, Finding, cause_key
 from ...module_utils.stored.format import StateError
 from ...module_utils.stored.formats import AUDIT_REPORT
 from ..across.all_checks import findings_across
-from .audit import Audit, Verdict, format_summary, hosts_by_finding, in_order, with_findings
+from .audit import Audit, Verdict, format_summary, hosts_by_finding, in_order, with_blame, with_findings
 from .matrix import matrix_of
 from .results import NO_RESULT
 
@@ -77,7 +77,7 @@ def merge_audits(parts: Sequence[Any], hosts: Iterable[str]) -> tuple[Audit, dic
         summaries.update(report.audit.summaries)
     across = {host: [finding for finding in findings if finding.code not in ignored[host]]
               for host, findings in findings_across(summaries).items()}
-    return with_findings(Audit(merged, summaries), across), {
+    return with_blame(with_findings(Audit(merged, summaries), across)), {
         "source": ", ".join(dict.fromkeys(report.source for report in reports)),
         "snapshot": ", ".join(f"{len(report.audit.hosts)} nodes at {report.created}" for report in reports)}
 

@@ -12,7 +12,6 @@ from ...cluster.workloads import POD, SETTLING_SECONDS, Pod
 from ...finding import BROKEN, NOTE, Code, Finding
 from ...kube_proxy.objects.endpoint_slices import Endpoint
 from ...kube_proxy.objects.services import ServicePort
-from ...kube_proxy.other_proxies import ebpf_dataplanes
 from ...netfilter.sockets import Listener, PodSockets
 from ...node_state.parts.listeners import NODE_LISTENERS, POD_SOCKETS
 from ...trace.evaluate.connection import connect, with_interfaces
@@ -24,6 +23,7 @@ from ..cause import NOT_DIAGNOSED, Cause
 from ..check import Check, Hop
 from ..coverage import LISTENER
 from ..intent import endpoint_of
+from ..networks.all_cnis import hidden_dataplanes
 from ..view import NodeView
 
 LOOPBACK_ONLY = Code(
@@ -78,7 +78,7 @@ def _target(view: NodeView, protocol: str, endpoint: Endpoint) -> _Target:
     is_node = contains(view.rules.local, address_number(endpoint.ip))
     if is_node:
         sockets = PodSockets((), state.read(NODE_LISTENERS) if state.has(NODE_LISTENERS) else None,
-                             may_redirect=bool(ebpf_dataplanes(state)))
+                             may_redirect=bool(hidden_dataplanes(state)))
     else:
         sockets = state.read(POD_SOCKETS).get(endpoint.ip, PodSockets((), None))
     return _Target(protocol, endpoint.ip, port, sockets, is_node)

@@ -16,7 +16,6 @@ from ..cause import UNKNOWN, Cause
 from ..check import Check, Hop
 from ..frontends import LOAD_BALANCER_IP
 from ..intent import usable_endpoints
-from ..node_readiness import is_unready
 from ..view import NodeView
 
 _LABEL = "node.kubernetes.io/exclude-from-external-load-balancers"

@@ -19,6 +19,7 @@ from ...trace.model.ranges import Ranges, contains, intersect, only, single, sub
 from ...trace.model.routing import RECEIVED, UNICAST
 from ...trace.model.rules import ACCEPT
 from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
+from ..cause import Cause
 from ..drops import LINK_DOWN, NO_ROUTE
 from ..networks.cni import IPIP, TUNNEL_TITLES, VXLAN, ExpectedRoute
 from .facts import NO_PEER_ROUTE, TUNNEL_MISSING
@@ -134,7 +135,8 @@ class PeerRoutes:
 
     def link_down(self, to_peer: PeerRoute, name: str, role: str) -> PeerRoute:
         """Return a route that ends at a link. ``role`` completes the sentence "It …"."""
-        return to_peer.stopped(LINK_DOWN, f"{self._network.down_text(name)}. It {role}", is_general=True)
+        down = self._network.down_text(name)
+        return to_peer._replace(cause=Cause(LINK_DOWN, f"{down}. It {role}", setting=down), is_general=True)
 
     def route_of_pods(self, address: int) -> Route:
         """Return the route that the node's pods get. Routing rules can give them one that its processes lack."""

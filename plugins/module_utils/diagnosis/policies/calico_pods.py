@@ -13,9 +13,10 @@ from typing import NamedTuple
 from ...cluster.workloads import SETTLING_SECONDS, Pod
 from ...felix.detect.sources import configuration_of
 from ...netfilter.kernel.backend import LEGACY_SUFFIX
-from ...trace.model.ranges import contains, only
+from ...trace.model.ranges import contains
 from ...trace.model.routing import UNICAST
 from ...trace.model.values import address_number, network_ranges
+from ..networks.calico import Calico
 from ..view import NodeView
 
 #: In nftables, the name of a chain begins with that of the iptables table.
@@ -52,10 +53,8 @@ def interface_hash(pod: Pod) -> str:
 def local_pods(view: NodeView) -> list[LocalPod]:
     """Return the Pods that the node still shows, and the addresses that it routes to an interface of Calico."""
     routing, links = view.rules.routing, _interfaces(view)
-    routed = {route.interfaces[0]: view.rules.address_text(number) for route in (routing.routes if routing else ())
-              if route.type == UNICAST and not route.gateway and route.interfaces
-              and route.interfaces[0].startswith("cali")
-              and (number := only(network_ranges(route.network))) is not None}
+    routed = {link: view.rules.address_text(address[0]) for link, address in view.network.routed_pods.items()
+              if link.startswith(Calico.pod_links)}
     by_hash, by_address = {name[-_HASH_LENGTH:]: name for name in links}, {text: name for name, text in routed.items()}
     pods = []
     for pod in (pod for pod in view.workloads.pods if not pod.is_host_network):
