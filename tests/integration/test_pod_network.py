@@ -49,14 +49,14 @@ def test_cross_subnet_needs_no_tunnel_in_one_subnet(start_cluster):
     Seen(cluster).check("node1", "no-peer-route", r"node2 \(10.244.2.0/26\)")
 
 
-@pytest.mark.parametrize("leftover", ["no annotations", "Cilium", "BGP"])
+@pytest.mark.parametrize("leftover", ["no annotations", "cilium_host", "ovn0", "BGP"])
 def test_a_cluster_may_leave_all_pods_to_its_gateway(start_cluster, leftover):
     cluster = start_cluster(CALICO if leftover == "BGP" else FLANNEL)
     everywhere(cluster, f"ip link del {cluster.tunnel}")
     cluster.run("outside", "sysctl -qw net.ipv4.ip_forward=1; for m in 1 2 3; do "
                            "ip route add 10.244.$m.0/24 via 192.0.2.1$m; done")
-    if leftover == "Cilium":
-        everywhere(cluster, "ip link add cilium_host up type bridge")
+    if leftover in ("cilium_host", "ovn0"):
+        everywhere(cluster, f"ip link add {leftover} up type bridge")
     elif leftover == "BGP":
         object_of(cluster, "IPPool", "pods")["spec"]["vxlanMode"] = "Never"
     else:

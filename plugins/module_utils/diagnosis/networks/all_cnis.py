@@ -16,6 +16,7 @@ from .calico import Calico, CalicoEbpf
 from .cilium import Cilium
 from .cni import Cni, PodPool
 from .flannel import Flannel
+from .kube_ovn import KubeOvn
 from .kube_router import KubeRouter
 from .open_vswitch import OpenVswitch
 from .ovn_kubernetes import OvnKubernetes
@@ -31,6 +32,7 @@ CNIS: tuple[type[Cni], ...] = (
     CalicoEbpf,
     Cilium,
     Flannel,
+    KubeOvn,
     KubeRouter,
     OpenVswitch,
     OvnKubernetes,
