@@ -5,19 +5,19 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Iterator, Mapping
 
 from ...module_utils.diagnosis.checks.egress import KEPT, MASQUERADED, STOPPED, TOPIC, Egress
 from ...module_utils.diagnosis.drops import BLOCKED
 from ...module_utils.diagnosis.intent import RESTRICTED
 from ...module_utils.diagnosis.masquerading import MASQUERADE_MISSING, POD_ADDRESS_KEPT
+from ...module_utils.diagnosis.networks.all_cnis import CNIS
 from ...module_utils.finding import Finding
 from ...module_utils.netfilter.model import FAMILIES
 from .check import AcrossCheck, Summaries
 
 #: Chains of programs that run on each node with the same settings. One node with such a rule shows what is meant.
-_CLUSTER_WIDE = re.compile(r"FLANNEL-|postrtg|CNI-|masq_checks|IP-MASQ|KIND-MASQ|WEAVE|ANTREA-|AWS-SNAT")
+_CLUSTER_WIDE = tuple(prefix for cni in CNIS for prefix in cni.masquerading_chains)
 
 
 def _run(summaries: Summaries) -> Iterator[tuple[str, Finding]]:
@@ -32,20 +32,24 @@ def _stopped(nodes: Mapping[str, Egress]) -> Iterator[tuple[str, Finding]]:
     for node, egress in stopped.items():
         # A few nodes with a way out can be the gateways of a closed cluster.
         if 2 * len(stopped) <= len(nodes):
-            yield node, BLOCKED.finding(f"unlike on other nodes, pods cannot reach the outside: {egress.evidence}")
+            finding = BLOCKED.finding(f"unlike on other nodes, pods cannot reach the outside: {egress.evidence}")
         else:
-            yield node, RESTRICTED.finding(f"pods cannot reach the outside: {egress.evidence}")
+            finding = RESTRICTED.finding(f"pods cannot reach the outside: {egress.evidence}")
+        yield node, finding.caused_by(egress.culprit, "pods cannot reach the outside")
 
 
 def _not_masqueraded(nodes: Mapping[str, Egress]) -> Iterator[tuple[str, Finding]]:
     masquerading = [egress for egress in nodes.values() if egress.state == MASQUERADED]
     kept = {node: egress for node, egress in nodes.items() if egress.state == KEPT}
-    by_cni = [egress for egress in masquerading if _CLUSTER_WIDE.match(egress.chain)]
+    by_cni = [egress for egress in masquerading if egress.chain.startswith(_CLUSTER_WIDE)]
     for node, egress in kept.items():
         if by_cni or len(masquerading) > len(kept):
-            yield node, MASQUERADE_MISSING.finding(f"{egress.evidence}. Other nodes masquerade them")
+            finding = MASQUERADE_MISSING.finding(f"{egress.evidence}. Other nodes masquerade them")
         elif egress.chain or egress.has_overlay:
-            yield node, POD_ADDRESS_KEPT.finding(egress.evidence)
+            finding = POD_ADDRESS_KEPT.finding(egress.evidence)
+        else:
+            continue
+        yield node, finding.caused_by(egress.culprit, "requests of pods to the outside are not masqueraded")
 
 
 CHECK = AcrossCheck("pods to the outside", _run)

@@ -13,9 +13,10 @@ from typing import NamedTuple
 from ...cluster.workloads import SETTLING_SECONDS, Pod
 from ...felix.detect.sources import configuration_of
 from ...netfilter.kernel.backend import LEGACY_SUFFIX
-from ...trace.model.ranges import contains, only
+from ...trace.model.ranges import contains
 from ...trace.model.routing import UNICAST
 from ...trace.model.values import address_number, network_ranges
+from ..networks.calico import Calico
 from ..view import NodeView
 
 #: In nftables, the name of a chain begins with that of the iptables table.
@@ -44,17 +45,20 @@ def calico_name(chain: str) -> str:
     return match[1] if match else ""
 
 
+def interface_hash(pod: Pod) -> str:
+    """Return the end of the name that Calico gives to the interface of a pod."""
+    return hashlib.sha1(f"{pod.namespace}.{pod.name}".encode()).hexdigest()[:_HASH_LENGTH]
+
+
 def local_pods(view: NodeView) -> list[LocalPod]:
     """Return the Pods that the node still shows, and the addresses that it routes to an interface of Calico."""
     routing, links = view.rules.routing, _interfaces(view)
-    routed = {route.interfaces[0]: view.rules.address_text(number) for route in (routing.routes if routing else ())
-              if route.type == UNICAST and not route.gateway and route.interfaces
-              and route.interfaces[0].startswith("cali")
-              and (number := only(network_ranges(route.network))) is not None}
+    routed = {link: view.rules.address_text(address[0]) for link, address in view.network.routed_pods.items()
+              if link.startswith(Calico.pod_links)}
     by_hash, by_address = {name[-_HASH_LENGTH:]: name for name in links}, {text: name for name, text in routed.items()}
     pods = []
     for pod in (pod for pod in view.workloads.pods if not pod.is_host_network):
-        named = by_hash.get(hashlib.sha1(f"{pod.namespace}.{pod.name}".encode()).hexdigest()[:_HASH_LENGTH], "")
+        named = by_hash.get(interface_hash(pod), "")
         for address in (address for address in pod.addresses if view.addresses([address])):
             # A new pod can have the name or the address of one that has gone.
             if named and routed.get(named, address) == address:
@@ -71,12 +75,6 @@ def is_due(view: NodeView, pod: Pod) -> bool:
     """Return whether Felix has had time for a pod. Without a network, the pod may never start or settle."""
     read_at = view.workloads.read_at
     return not pod.is_terminating and (not read_at or read_at - pod.created >= SETTLING_SECONDS)
-
-
-def pod_title(view: NodeView, address: str, interface: str = "") -> str:
-    """Return the words for an address on this node, such as ``the pod shop/db-3``."""
-    pod = next((pod for pod in view.workloads.pods if address in pod.addresses and not pod.is_host_network), None)
-    return f"the pod {pod.title if pod else address or f'on {interface}'}"
 
 
 def stable_endpoints(view: NodeView) -> dict[str, set[str]]:
