@@ -27,7 +27,6 @@ from ..drops import NO_ROUTE
 from ..frontends import CLUSTER_IP
 from ..intent import RESTRICTED, Intent
 from ..judge import conditional, judge
-from ..node_readiness import is_unready
 from ..policies.calico_drops import OLD_CALICO_CHAINS, POD_NOT_PROGRAMMED
 from ..policies.denial import NETWORK_POLICY
 from ..view import LOCAL_POD, REMOTE_POD, Delivery, NodeView
@@ -123,7 +122,7 @@ def _attributed(view: NodeView, delivery: Delivery, problem: _Problem) -> _Probl
     """Return a note instead of a problem that the endpoint's node explains: routes to a failed node are withdrawn."""
     peer = delivery.endpoint.node_name
     lacks_route_to_peer = problem.finding.code == NO_ROUTE.name and delivery.endpoint_kind == REMOTE_POD
-    if lacks_route_to_peer and is_unready(view, peer):
+    if lacks_route_to_peer and view.network.is_ready(peer) is False:
         return _problem_of(Cause(UNCERTAIN, f"no route leads to the pods of {peer}, which is not ready",
                                  fix=f"Check {peer} first"))
     return problem

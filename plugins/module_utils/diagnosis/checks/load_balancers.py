@@ -75,7 +75,7 @@ class _Announcers:
         node = self._nodes.get(name)
         if node is None:
             return ""
-        if is_unready(self._view, name):
+        if self._view.network.is_ready(name) is False:
             return _UNREADY
         for condition in (node.get("status") or {}).get("conditions") or ():
             if (condition.get("type"), str(condition.get("status"))) == ("NetworkUnavailable", "True"):
