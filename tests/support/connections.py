@@ -42,7 +42,7 @@ class Servers:
             for protocol in KINDS:
                 self._sockets.append(self._stack.enter_context(_bound(host, protocol, address, port)))
                 if protocol == "tcp":
-                    self._sockets[-1].listen()
+                    self._sockets[-1].listen(1024)
 
     def connect(self, host: Node, protocol: str, source: tuple[str, int], destination: tuple[str, int],
                 seconds: float) -> Arrival | None:

@@ -42,7 +42,7 @@ class TunnelCluster:
 
     def __init__(self, stack, folder, cni=FLANNEL, count=3, vpn=False, ipv6=False):
         self.cni, self.folder, self.numbers, self._ipv6 = cni, folder, range(1, count + 1), ipv6
-        self._carrier, self._underlay = ("vpn0", "198.51.100.1") if vpn else ("eth0", "192.0.2.1")
+        self._carrier, self._underlay = ("vpn0", "198.51.100.") if vpn else ("eth0", "192.0.2.")
         self.tunnel = _TUNNELS[cni][0] if cni in _TUNNELS else ""
         self.hosts = {name: stack.enter_context(node()) for name in (
             "outside", *(f"{role}{n}" for role in ("node", "server", "client") for n in self.numbers))}
@@ -95,15 +95,15 @@ class TunnelCluster:
         if self.tunnel:
             name, vni, port = _TUNNELS[self.cni]
             lines += [f"link add {name} address {self.mac(n)} up type vxlan id {changed.get('vni', vni)} dstport "
-                      f"{changed.get('port', port)} local {self._underlay}{n} "
+                      f"{changed.get('port', port)} local {self._underlay}{10 + n} "
                       f"dev {changed.get('carrier', self._carrier)} nolearning",
                       f"addr add 10.244.{n}.0/32 dev {name}"]
             for m in peers:
                 lines += [f"neigh add 10.244.{m}.0 dev {name} lladdr {self.mac(m)} nud permanent",
                           f"route add {self.network(m)} via 10.244.{m}.0 dev {name} onlink"]
-                forwarding.append(f"fdb add {self.mac(m)} dev {name} dst {self._underlay}{m}\n")
+                forwarding.append(f"fdb add {self.mac(m)} dev {name} dst {self._underlay}{10 + m}\n")
         else:
-            lines += [f"route replace {self.network(m)} via 192.0.2.1{m}" for m in peers]
+            lines += [f"route replace {self.network(m)} via 192.0.2.{10 + m}" for m in peers]
         lines += [f"route replace 2001:db8:{m}::/64 via 2001:db8:ff::1{m}" for m in peers if self._ipv6]
         run_ip(self.nodes[f"node{n}"], lines)
         self.nodes[f"node{n}"].exec("bridge", "-batch", "-", text="".join(forwarding))
@@ -142,10 +142,10 @@ class TunnelCluster:
     def _add_node(self, n):
         host, switch = self.nodes[f"node{n}"], self.hosts["outside"]
         host.exec("sysctl", "-qw", *_SYSCTLS)
-        uplinks = {"eth0": "192.0.2.1", self._carrier: self._underlay}
+        uplinks = {"eth0": "192.0.2.", self._carrier: self._underlay}
         run_ip(host, [
             *(f"link add {name} up type veth peer name {name}-{n} netns {switch.name}" for name in uplinks),
-            *(f"addr add {prefix}{n}/24 dev {name}" for name, prefix in uplinks.items()),
+            *(f"addr add {prefix}{10 + n}/24 dev {name}" for name, prefix in uplinks.items()),
             "route add default via 192.0.2.254",
             *([f"route add blackhole {self.network(n)}"] if self.cni == CALICO else
               ["link add cni0 up type bridge", f"addr add 10.244.{n}.1/24 dev cni0"]),
@@ -156,11 +156,12 @@ class TunnelCluster:
     def _add_pod(self, n, name, last):
         pod, link, address = self.hosts[name], self.link_of(name), f"10.244.{n}.{last}"
         mtu = 1450 if self.tunnel else 1500
-        near = [f"link add {link} mtu {mtu} address ee:ee:ee:ee:0{n}:{last} up type veth "
+        near = [f"link add {link} mtu {mtu} address ee:ee:ee:ee:{n:02x}:{last} up type veth "
                 f"peer name eth0 mtu {mtu} netns {pod.name}"]
         if self.cni == CALICO:
             near.append(f"route add {address} dev {link}")
-            far = [f"addr add {address}/32 dev eth0", f"neigh add 169.254.1.1 lladdr ee:ee:ee:ee:0{n}:{last} dev eth0",
+            far = [f"addr add {address}/32 dev eth0",
+                   f"neigh add 169.254.1.1 lladdr ee:ee:ee:ee:{n:02x}:{last} dev eth0",
                    "route add default via 169.254.1.1 dev eth0 onlink"]
         else:
             near += [f"link set {link} master cni0", f"link set {link} type bridge_slave hairpin on"]
@@ -177,11 +178,12 @@ class TunnelCluster:
                                       state="confirmed") for n in self.numbers)
 
     def _objects(self, n):
-        item = kubernetes_node(f"node{n}", addresses=[{"type": "InternalIP", "address": f"192.0.2.1{n}"}], ready="True")
-        flannel = {"backend-type": "vxlan" if self.tunnel else "host-gw", "public-ip": f"{self._underlay}{n}",
+        item = kubernetes_node(f"node{n}", addresses=[{"type": "InternalIP", "address": f"192.0.2.{10 + n}"}],
+                               ready="True")
+        flannel = {"backend-type": "vxlan" if self.tunnel else "host-gw", "public-ip": f"{self._underlay}{10 + n}",
                    "backend-data": json.dumps({"VNI": 1, "VtepMAC": self.mac(n)} if self.tunnel else None)}
         item["metadata"]["annotations"] = (
-            {"projectcalico.org/IPv4Address": f"{self._underlay}{n}/24"} if self.cni == CALICO else
+            {"projectcalico.org/IPv4Address": f"{self._underlay}{10 + n}/24"} if self.cni == CALICO else
             {f"flannel.alpha.coreos.com/{key}": value for key, value in flannel.items()})
         yield {**item, "spec": {"podCIDRs": [f"10.244.{n}.0/24", *([f"2001:db8:{n}::/64"] if self._ipv6 else ())]}}
         yield service(f"web{n}", clusterIP=f"10.96.0.{n}")

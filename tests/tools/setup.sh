@@ -48,13 +48,14 @@ install_debian_packages() {
     commands="ip:iproute2 iptables:iptables"
     for_tests="git:git sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables"
     case $what in
-        bench) commands="$commands sysctl:procps" ;;
+        bench) commands="$commands sysctl:procps nft:nftables" ;;
         lint) commands="git:git shellcheck:shellcheck" ;;
         test) commands="$commands $for_tests" ;;
         slow) commands="$commands $for_tests shellcheck:shellcheck podman:podman chromium:chromium
             ssh:openssh-client sshd:openssh-server sudo:sudo wg:wireguard-tools wireguard-go:wireguard-go" ;;
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
-            depmod:kmod qemu-system-x86_64:qemu-system-x86 podman:podman apparmor_parser:apparmor" ;;
+            depmod:kmod qemu-system-x86_64:qemu-system-x86 podman:podman apparmor_parser:apparmor
+            wg:wireguard-tools" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
             modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo /usr/bin/python3:python3" ;;
     esac
