@@ -62,7 +62,7 @@ def test_the_page_on_explain(lab):
     [run] = commands_of(lab, "explain.md")
     lab.exec("node2", "iptables", "-w", "-D", *drop)
     lab.kubectl("-n", "shop", "delete", "pod", "cart", "--force")
-    run.failed("Not always. 33.3 % of the connections fail", "node2: requests are dropped (blocked)")
+    run.failed("Not always.", "33.3 % of the connections fail", "node2: requests are dropped (blocked)")
 
 
 def test_the_playbooks_of_the_page_on_nftables(lab):

@@ -11,7 +11,6 @@ The screenshots show the reports of real runs, with network namespaces as nodes.
 
 from __future__ import annotations
 
-import json
 import shutil
 import subprocess
 import sys
@@ -23,19 +22,17 @@ from playwright.sync_api import sync_playwright
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
-from lab import objects
-from lab.network import NUMBERS, create_network
+from support.builders import endpoint, endpoint_slice, service
 from support.fleet import TOP, Fleet
 from support.node import node
 from support.playbooks import PlaybookRun
+from support.tunnel_cluster import TunnelCluster
 
 IMAGES = TOP / "docs/images"
 _VARIABLES = {"ansible_become": False, "node_name": "{{ inventory_hostname }}", "node_families": ["ipv4"],
               "node_prerequisites": False, "node_persistence": False, "kube_nat_layout": "1.34",
               "kube_nat_detect_local": {"cidrs": ["10.244.0.0/16"]}}
-_WIDTH = 1200
-#: How many pixels of each report are shown, from its top.
-_HEIGHTS = {"plan": 645, "verify": 950, "explain": 1020}
+_WIDTH, _MARGIN = 1100, 12
 
 
 def main(arguments: list[str]) -> int:
@@ -50,17 +47,15 @@ def main(arguments: list[str]) -> int:
     for source in sorted(IMAGES.glob("*.dot")):
         subprocess.run(["dot", "-Tsvg", "-o", str(source.with_suffix(".svg")), str(source)], check=True)
     if not arguments:
-        for scene in (_wrong_rule, _outage):
+        for scene in (_wrong_rule, _firewall, _lost_tunnel, _switch):
             with ExitStack() as cleanup:
                 folder = Path(cleanup.enter_context(TemporaryDirectory(prefix="nodenet-")))
                 scene(folder, cleanup)
-                for page in sorted(folder.glob(".nodenet/*.html")):
-                    _screenshot(page, IMAGES / f"{page.stem}.png")
     return 0
 
 
 def _wrong_rule(folder: Path, cleanup: ExitStack) -> None:
-    """Plan the demo's cluster after one rule of node-2 was changed by hand."""
+    """Plan and apply the demo's cluster after one rule of node-2 was changed by hand."""
     nodes = {name: cleanup.enter_context(node()) for name in ("node-1", "node-2")}
     cluster = shutil.copy(TOP / "playbooks/files/cluster.yml", folder)
     fleet = Fleet(folder, nodes, nodenet_cluster_file=str(cluster), **_VARIABLES)
@@ -70,47 +65,87 @@ def _wrong_rule(folder: Path, cleanup: ExitStack) -> None:
                              "--to-destination", "10.244.1.19:8080")
     _print_result(fleet.playbook("plan").ok())
     print((folder / ".nodenet/plan.md").read_text(encoding="utf-8"))
+    _screenshot(folder / ".nodenet/plan.html", "plan", "#traffic", "#traffic")
+    _print_result(fleet.playbook("apply", nodenet_plan=".nodenet/plan.json").ok())
+    _print_result(fleet.playbook("nftables_readiness"))
 
 
-def _outage(folder: Path, cleanup: ExitStack) -> None:
-    """Audit and explain a cluster in which a firewall rule of node2 drops traffic to its pods, and node3 has drift."""
-    network = create_network(cleanup)
-    nodes = {f"node{number}": network[f"node{number}"] for number in NUMBERS}
-    pod = {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": "cart"},
-           "spec": {"nodeName": "node1"}, "status": {"podIP": "10.244.1.20"}}
-    services = [item for item in objects.services() if not item["metadata"]["name"].startswith(tuple(objects.APPS))]
-    cluster = folder / "cluster.json"
-    cluster.write_text(json.dumps({"kind": "List", "items": [*objects.nodes(), *services, pod]}))
-    backends = {name: host.backend for name, host in nodes.items()}
-    fleet = Fleet(folder, nodes, nodenet_cluster_file=str(cluster), **_VARIABLES)
-    fleet.role("node", node_cluster=str(cluster), backends=backends,
-               node_backend="{{ backends[inventory_hostname] }}").ok()
-    nodes["node2"].iptables("-I", "FORWARD", "-d", "10.244.2.0/24", "-j", "DROP")
-    jump = next(line for line in nodes["node3"].save("ipv4").splitlines()
+def _flannel(folder: Path, cleanup: ExitStack) -> tuple[TunnelCluster, Fleet]:
+    """Return three nodes, with the pod shop/cart on node1, and an endpoint of default/ingress on each."""
+    cluster = TunnelCluster(cleanup, folder)
+    endpoints = [endpoint(f"10.244.{n}.10", node=f"node{n}", ready=True) for n in cluster.numbers]
+    cluster.items += [
+        service("ingress", clusterIP="10.96.0.90"), endpoint_slice(*endpoints, name="ingress", service_name="ingress"),
+        {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": "cart"},
+         "spec": {"nodeName": "node1"}, "status": {"podIP": "10.244.1.20"}}]
+    path = str(cluster.write_items())
+    for name, host in cluster.nodes.items():
+        cluster.run(name, "iptables -t nat -A POSTROUTING -s 10.244.0.0/16 ! -d 10.244.0.0/16 -j MASQUERADE")
+        host.module(cluster=path, node_name=name, layout="1.34", detect_local=_VARIABLES["kube_nat_detect_local"])
+    return cluster, Fleet(folder, cluster.nodes, nodenet_cluster_file=path, **_VARIABLES)
+
+
+def _explain(fleet: Fleet, destination: str, connect: bool) -> PlaybookRun:
+    return fleet.playbook("explain", source="shop/cart", destination=destination, nodenet_connect=connect)
+
+
+def _firewall(folder: Path, cleanup: ExitStack) -> None:
+    """A rule of node2 drops traffic to its pods, and node3 has lost the rules of one Service."""
+    cluster, fleet = _flannel(folder, cleanup)
+    cluster.run("node2", "iptables -I FORWARD -d 10.244.2.0/24 -j DROP")
+    jump = next(line for line in cluster.nodes["node3"].save("ipv4").splitlines()
                 if line.startswith("-A KUBE-SERVICES") and "default/web1" in line)
-    nodes["node3"].iptables("-t", "nat", "-F", jump.split()[-1])
+    cluster.run("node3", f"iptables -t nat -F {jump.split()[-1]}")
     _print_result(fleet.playbook("verify").failed("1 broken"))
-    _print_result(fleet.playbook("explain", source="shop/cart", destination="default/web3").ok())
-    # The screenshot shows the last answer.
-    _print_result(fleet.playbook("explain", source="shop/cart", destination="default/ingress").failed("Not always"))
+    _screenshot(folder / ".nodenet/verify.html", "verify", "#causes", "#matrix")
+    _print_result(_explain(fleet, "default/ingress", False).failed("Not always"))
+    _print_result(_explain(fleet, "default/web2", True).failed("within node2"))
+    cluster.run("node2", "iptables -D FORWARD -d 10.244.2.0/24 -j DROP")
+    _print_result(_explain(fleet, "default/web2", True).ok())
+
+
+def _lost_tunnel(folder: Path, cleanup: ExitStack) -> None:
+    """The tunnel of node3 is gone, with its routes."""
+    cluster, fleet = _flannel(folder, cleanup)
+    cluster.run("node3", "ip link delete flannel.1")
+    _print_result(fleet.playbook("verify").failed("tunnel-missing"))
+    cluster.add_routes(3)
+    _print_result(fleet.playbook("verify").ok())
+
+
+def _switch(folder: Path, cleanup: ExitStack) -> None:
+    """The switch drops VXLAN to node2. No node shows that."""
+    cluster, fleet = _flannel(folder, cleanup)
+    cluster.run("outside", "sysctl -qw net.bridge.bridge-nf-call-iptables=1; "
+                           "iptables -A FORWARD -d 192.0.2.12 -p udp --dport 8472 -j DROP")
+    _print_result(_explain(fleet, "default/web2", False).ok())
+    _print_result(_explain(fleet, "default/web2", True).failed("between node1 and node2"))
+    _screenshot(folder / ".nodenet/explain.html", "explain", "h1", "article")
+    _print_result(fleet.playbook("verify", nodenet_connect=True).failed("path-fails"))
+    _screenshot(folder / ".nodenet/verify.html", "matrix", "#matrix", "#matrix")
+    cluster.run("outside", "iptables -F FORWARD")
+    _print_result(fleet.playbook("verify", nodenet_connect=True).ok())
 
 
 def _print_result(run: PlaybookRun) -> None:
     print(run.stdout.rpartition("PLAY RECAP")[2].partition("\n")[2])
 
 
-def _screenshot(report: Path, picture: Path) -> None:
-    """Save the top of a report as a PNG file with few colours."""
+def _screenshot(report: Path, name: str, first: str, last: str) -> None:
+    """Save a part of a report as a PNG file with few colours. ``first`` and ``last`` are CSS selectors."""
     with sync_playwright() as playwright:
         # Chromium has no sandbox for root.
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"),
                                              args=["--disable-gpu", "--no-sandbox", "--disable-lcd-text"])
-        page = browser.new_page(viewport={"width": _WIDTH, "height": _HEIGHTS[report.stem]})
+        page = browser.new_page(viewport={"width": _WIDTH, "height": 3000})
         page.goto(report.as_uri())
-        image = page.screenshot()
+        top = page.locator(first).first.evaluate("element => element.getBoundingClientRect().top") - _MARGIN
+        bottom = page.locator(last).first.evaluate("element => element.getBoundingClientRect().bottom") + _MARGIN
+        image = page.screenshot(clip={"x": 0, "y": top, "width": _WIDTH, "height": bottom - top})
         browser.close()
-    picture.write_bytes(subprocess.run(["pngquant", "--strip", "--nofs", "64", "-"], input=image, check=True,
-                                       stdout=subprocess.PIPE).stdout)
+    reduced = subprocess.run(["pngquant", "--strip", "--nofs", "64", "-"], input=image, check=True,
+                             stdout=subprocess.PIPE)
+    (IMAGES / f"{name}.png").write_bytes(reduced.stdout)
 
 
 if __name__ == "__main__":

@@ -74,7 +74,8 @@ def test_paths_exist(document: Path) -> None:
 def _paths(document: Path) -> Iterator[str]:
     for word in _code(_text(document)):
         file = word.partition("::")[0]
-        about_code = document.name in ("architecture.md", "CONTRIBUTING.md") and re.search(r"/.*\.py$", file)
+        about_code = document.name in ("architecture.md", "maintaining.md", "CONTRIBUTING.md") and re.search(
+            r"/.*\.py$", file)
         if _path(file.replace("*", "x")) and (file.startswith(_FOLDERS) or about_code):
             yield file
 
