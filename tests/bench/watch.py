@@ -10,8 +10,10 @@ one node cut off in the switch. Nodes and pods are network namespaces, so this m
 from __future__ import annotations
 
 import json
+import os
 import resource
 import socket
+import subprocess
 import sys
 import tempfile
 import time

@@ -113,10 +113,24 @@ def test_a_filter_for_one_direction_of_the_tunnel_breaks_only_that_pair(tmp_path
     with tunnel_cluster(tmp_path) as cluster:
         filter_on_switch(cluster, "ip saddr 192.0.2.11 ip daddr 192.0.2.13 udp dport 8472 drop")
         result = Result(cluster)
-    assert result.alarms == {("path-fails", "node1", "node3")}
-    assert "('node1 to node3', 'node3 to node1')" in result.text
+    assert result.alarms == {("path-fails", "node1")}
+    assert all(part in result.text for part in ("node1 to node3", "node3 to node1", "node3 itself to 10.96.0.1:80"))
     assert "checksum offload" in result.text
-    assert [sorted(requests) for requests in result.rounds[1:]] == [["node1", "node3"]] * 3
+    assert [sorted(requests) for requests in result.rounds[1:]] == [["node1", "node3"]] * 6
+
+
+def test_a_node_that_loses_all_packets_is_the_only_broken_one(start_cluster):
+    cluster = start_cluster()
+    cluster.run("node2", "tc qdisc add dev flannel.1 root pfifo limit 0")
+    result = Result(cluster)
+    assert result.alarms == {("path-fails", "node2")} and "lost within node2" in result.text, result.text
+
+
+def test_only_the_connections_of_the_node_itself_are_lost(start_cluster):
+    cluster = start_cluster(HOST_GW, count=2)
+    filter_on_switch(cluster, "ip saddr 192.0.2.11 drop")
+    result = Result(cluster)
+    assert result.alarms == {("path-fails", "node1")} and "('node1 itself to 10.96.0.2:80',)" in result.text
 
 
 def test_a_rejection_between_the_nodes_is_no_refusal_of_the_pod(tmp_path):
@@ -144,7 +158,7 @@ def test_each_family_has_its_own_result(tmp_path):
         filter_on_switch(cluster, "ip6 saddr 2001:db8:1::/64 drop")
         result = Result(cluster)
     assert [result.of("node1", "node2", family).result for family in ("ipv4", "ipv6")] == ["works", "fails"]
-    assert "between pods over IPv6 fail" in result.text
+    assert "connections over IPv6 fail" in result.text
 
 
 def test_a_smaller_mtu_on_the_switch_is_a_black_hole_in_both_families(tmp_path):
@@ -221,7 +235,7 @@ def test_the_second_trial_takes_a_pair_that_the_policies_of_the_other_node_allow
     add_service(cluster, "xyz", 50, *((f"10.244.2.{last}", "node2") for last in (11, 12, 13)))
     deny(cluster, "node2", "-s 10.244.1.0/24 ! -d 10.244.2.13")
     result = Result(cluster)
-    assert (result.alarms, len(result.rounds)) == (set(), 3)
+    assert (result.alarms, [bool(requests["node1"].trials) for requests in result.rounds[:3:2]]) == (set(), [True] * 2)
     # Nothing listens there.
     measured = result.of("node1", "node2")
     assert (measured.result, measured.destination, measured.detail) == (
@@ -335,7 +349,7 @@ def test_explain_names_the_endpoint_that_fails(tmp_path):
         filter_on_switch(cluster, "ip saddr 192.0.2.13 udp dport 8472 drop")
         answer, text = explain(cluster, "default/all")
     assert (answer.word, answer.reachable) == ("partly", False)
-    assert "Not always. Real connections to 10.244.3.10:8080 fail" in text
+    assert "The others reach 10.244.1.10:8080, 10.244.2.10:8080." in text and "lost between node3 and node1" in text
     assert "checksum offload" in text
     assert [nodes for finding, nodes in answer.findings.items() if finding.code == "endpoint-fails"] == [{"node3"}]
 
@@ -346,7 +360,7 @@ def test_explain_finds_large_replies_that_vanish(cluster):
     # The second run begins with the path MTU that the first has taught the source.
     for _run in range(2):
         answer, text = explain(cluster, "default/web2")
-        assert (answer.reachable, "packets of 1500 bytes from 10.244.2.10:8080 vanish" in text) == (False, True), text
+        assert (answer.reachable, "from 10.244.2.10:8080, packets of 1500 bytes vanish" in text) == (False, True), text
     cluster.run("node2", "iptables -F OUTPUT")
     answer, text = explain(cluster, "default/web2")
     assert ("vanish" in text, "1450 bytes pass in both directions" in text) == (False, True), text
@@ -372,7 +386,7 @@ def test_the_playbook_verify(cluster):
         run = run_playbook(folder, "metal.nodenet.verify", "--check").ok()
         assert (run.text.count("TASK [Open or check"), "2 nodes: 2 ok" in run.text, run.changed()) == (1, True, False)
         filter_on_switch(cluster, "ip saddr 192.0.2.11 udp dport 8472 drop")
-        run_playbook(folder, "metal.nodenet.verify").failed("2 nodes: 2 broken", "node1 to node2", "[path-fails]")
+        run_playbook(folder, "metal.nodenet.verify").failed("1 ok, 1 broken", "lost between node1 and", "node1 to node2")
     report = json.loads((folder / ".nodenet/verify.json").read_text())
     assert report["summaries"]["node2"]["measured"]["ipv4"][0]["destination"] == "10.244.1.10:8080"
     assert [(cell["predicted"]["result"], cell["measured"]["result"]) for cell in report["matrix"]["cells"]

@@ -141,3 +141,19 @@ def test_the_clients_on_a_bridge_are_real_pods(start_cluster):
     pods = [pod("client", "10.244.1.20"), pod("server", "10.244.1.10")]
     states["node1"].facts[WORKLOADS.key] = ClusterWorkloads([*cluster.items, *pods]).of_node("node1")
     assert alarms_of(audit_states(cluster.items, states, cluster.folder)) == {}
+
+
+@pytest.mark.slow
+def test_a_node_is_not_blamed_for_one_that_is_not_ready(start_cluster):
+    cluster = start_cluster(HOST_GW)
+    object_of(cluster, "Node", "node2")["status"]["conditions"][0]["status"] = "Unknown"
+    cluster.run("node1", "ip route del 10.244.2.0/24")
+    assert Seen(cluster).alarms.keys() == {("node2", "node-not-ready")}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("script", ["ip link set caliserver2 down", "ip route replace blackhole 10.244.1.0/26"])
+def test_one_link_or_route_is_one_finding(start_cluster, script):
+    cluster = start_cluster(CALICO, count=2)
+    cluster.run("node2", script)
+    assert [finding.severity for finding in Seen(cluster).report.findings].count("broken") == 1

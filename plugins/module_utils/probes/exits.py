@@ -57,9 +57,5 @@ class Exits:
             return ""
         if link.kind not in PAIRS:
             return TO_NETWORK if link.kind in _LAST else INTO_VPN
-        peer = next((other for other in self._links.values() if other.ifindex == link.peer_index), None)
-        if peer is not None and peer is not link and peer.peer_index == link.ifindex:
-            # Both ends are on this node.
-            return ""
         has_subnet = any(not text.endswith(("/32", "/128")) and not text.startswith("fe80:") for text in link.addresses)
         return TO_NETWORK if sighting.link in self._uplinks or sighting.outer_source or has_subnet else TO_POD

@@ -156,6 +156,7 @@ class Solicitation(NamedTuple):
     """An ARP request or a neighbour solicitation."""
 
     address: str
+    #: Empty if the node's own table has the address as unresolved.
     sender: str
     pod: str
     link: str

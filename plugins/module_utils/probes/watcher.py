@@ -23,6 +23,7 @@ from functools import partial
 from ..diagnosis.networks.all_cnis import hidden_dataplanes
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.process import run_detached
+from ..netfilter.kernel.rtnetlink import read_neighbours
 from ..node_state.from_kernel import KernelState
 from ..node_state.parts.network import NETWORK
 from .exits import Exits
@@ -51,7 +52,7 @@ class _Watcher:
         self._reader, self._selection = HeaderReader(order, ports), Selection(order, ports, neighbours, ())
         #: The address of each socket's pod.
         self.sockets: dict[socket.socket, str] = {}
-        for source in (Source(""), *find_pods(order.addresses, cleanup)):
+        for source in (Source(""), *find_pods(sorted(set(order.addresses) - {order.client}), cleanup)):
             self.sockets[cleanup.enter_context(source.run(self._open))] = source.address
         self._sightings: dict[Sighting, float] = {}
         self._asked: dict[Solicitation, float] = {}
@@ -112,7 +113,10 @@ class _Watcher:
         for asked, asked_at in self._asked.items():
             if (asked.address, asked.sender) not in self._answered and time.time() - asked_at / 1e9 > _ARP_SECONDS:
                 unanswered.setdefault((asked.address, asked.sender), asked)
-        return WatchReport(sightings, list(unanswered.values()), list(filter(None, self.sockets.values())),
+        # The kernel can have given up on an address without asking again.
+        failed = [Solicitation(entry.address, "", "", entry.interface) for entry in read_neighbours()
+                  if entry.state in ("failed", "incomplete") and entry.address in self._selection.neighbours]
+        return WatchReport(sightings, [*unanswered.values(), *failed], list(filter(None, self.sockets.values())),
                            self._exits.addresses, self._hidden, self._received, time.process_time())
 
 

@@ -62,8 +62,9 @@ def with_measurements(audit: Audit, by_host: Mapping[str, Summary]) -> Audit:
                                        for host, summary in by_host.items()}}
     hosts = {summary.get(NODE): host for host, summary in summaries.items()}
     findings: dict[str, list[Finding]] = {host: [] for host in by_host}
+    # The audit has already judged a rule that closes a cluster IP.
     placed = [(summary[NODE], family, loss) for summary in by_host.values() for family, loss in losses_in(summary)
-              if loss.result in (FAILS, PROBABLY_FAILS, STOPPED)]
+              if loss.result in (FAILS, PROBABLY_FAILS) or (loss.result == STOPPED and (loss.peer or loss.is_dns))]
     blamed = _blamed([loss for _node, _family, loss in placed])
     for (node, family, loss), culprit in zip(placed, blamed):
         ends = hosts[node], hosts.get(loss.peer or max(loss.nodes, key=node.__ne__), "")
@@ -107,6 +108,7 @@ def _of_loss(loss: PlacedLoss, family: str, culprit: str) -> Finding:
     detail = f"packets are lost between {culprit} and other nodes" if loss.place == BETWEEN else loss.detail
     code = DNS_SILENT if loss.is_dns else PATH_FAILS
     finding = (code if loss.result == FAILS else DOUBTFUL).finding(f"real {what}{over} fail: {detail}", [loss.title])
+    finding = finding.caused_by(detail, f"real {what}{over} fail")
     return finding if loss.result == STOPPED else finding._replace(fix=f"Check {SUSPECTS[loss.place]}")
 
 
@@ -114,7 +116,7 @@ def _findings(summary: Summary, explained: Sequence[Measurement]) -> Iterator[Fi
     for reason in summary.get(NOT_MEASURED, {}).values():
         yield NOT_CONNECTED.finding(f"no real connection was tried: {reason}")
     for measured in (Measurement.from_json(fields) for rows in summary.get(TO_SERVICE, {}).values() for fields in rows):
-        if measured.result in (UNCLEAR, DENIED):
+        if measured.result in (UNCLEAR, DENIED, STOPPED):
             yield NOT_CONNECTED.finding(f"no real connection from {'a pod' if measured.source else 'the node itself'} "
                                         f"proves the cluster IP {measured.destination}: {measured.detail}")
     measurements = measurements_in(summary)

@@ -213,7 +213,7 @@ class Observation:
         report = self._reports[loss.node]
         for asked in report.unanswered:
             is_of_pod = loss.place == IN_POD and asked.pod == loss.other and asked.sender not in report.addresses
-            if is_of_pod or (loss.place == IN_NODE and asked.sender in report.addresses):
+            if is_of_pod or (loss.place == IN_NODE and asked.sender in ("", *report.addresses)):
                 reply = "neighbour advertisement" if ":" in asked.address else "ARP reply"
                 yield f"no {reply} for {asked.address} ({asked.pod or loss.node} {asked.link})"
 

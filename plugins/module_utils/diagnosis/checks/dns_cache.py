@@ -44,7 +44,8 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
             finding = DNS_CACHE.finding(f"nothing listens on port 53 of {address}, the address of the DNS cache")
             yield finding if has_pod else finding._replace(severity=NOTE)
         elif cause := _firewall(view, address):
-            yield DNS_CACHE.finding(f"pods do not reach the DNS cache at {address}: {cause.evidence}")
+            symptom = f"pods do not reach the DNS cache at {address}"
+            yield DNS_CACHE.finding(f"{symptom}: {cause.evidence}").caused_by(cause.culprit, symptom)
 
 
 def _firewall(view: NodeView, address: str) -> Cause | None:

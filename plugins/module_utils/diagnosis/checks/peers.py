@@ -44,6 +44,8 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
     if not network.has_started:
         return
     routes = [_explained(network, to_peer) for to_peer in network.peers.all]
+    # The CNI removes what leads to a node that is down. That node gets its own warning.
+    routes = [to_peer for to_peer in routes if to_peer.is_general or network.is_ready(to_peer.peer) is not False]
     reported: dict[Cause, list[PeerRoute]] = {}
     for to_peer in routes:
         if to_peer.cause and _has_pods(view, to_peer):

@@ -66,7 +66,8 @@ def _cut_off(own: PodNetwork, is_audit: bool) -> Iterator[tuple[Ranges, Cause, b
     for name, pod in own.routed_pods.items():
         if own.links[name].is_down:
             address = own.view.rules.address_text(pod[0])
-            yield pod, Cause(LINK_DOWN, f"{own.down_text(name)}. It leads to the pod {address}"), False
+            text = own.down_text(name)
+            yield pod, Cause(LINK_DOWN, f"{text}. It leads to the pod {address}", setting=text), False
         else:
             gateway_causes = (cni.gateway_cause(own, name) for cni in own.all_cnis)
             yield from ((pod, cause, False) for cause in gateway_causes if cause)
@@ -74,7 +75,7 @@ def _cut_off(own: PodNetwork, is_audit: bool) -> Iterator[tuple[Ranges, Cause, b
         pods, down = own.subnets(bridge), [port for port in ports if own.links[port].is_down]
         if own.links[bridge].up is False:
             yield pods, Cause(LINK_DOWN, f"{own.down_text(bridge)}. It is the bridge of the node's "
-                                         "pods"), True
+                                         "pods", setting=own.down_text(bridge)), True
         elif len(down) == len(ports):
             yield pods, Cause(LINK_DOWN, f"all ports of the bridge {bridge} are down"), False
         else:

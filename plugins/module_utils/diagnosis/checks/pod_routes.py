@@ -48,7 +48,7 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
     # The pods of a block have the same route.
     blocks: dict[tuple[str, int], list[int]] = {}
     for address, node in view.pod_endpoints.items():
-        if node in view.cluster.nodes:
+        if node in view.cluster.nodes and view.network.is_ready(node) is not False:
             blocks.setdefault((node, bisect_right(borders, address)), []).append(address)
     samples = [(node, addresses[0]) for (node, _position), addresses in blocks.items()]
     causes = {address: cause for addresses, cause in zip(blocks.values(), _causes(view, routing, samples)) if cause

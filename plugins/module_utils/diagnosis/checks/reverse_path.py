@@ -53,8 +53,9 @@ def _dropped_hosts(view: NodeView) -> Iterator[tuple[Ranges, Cause]]:
             packets = Client(hosts, interface_names(name)).packets("tcp", view.node_port_address or 0, 0)
             verdicts = list(route_input(view.rules, Branch(packets, steps=())))
             if all(verdict.name == DROP for verdict in verdicts):
+                rule = verdicts[0].branch.all_steps()[-1].rule
                 yield hosts, Cause(ASYMMETRIC_ROUTE, f"requests from {route.network} that arrive on {name} are lost, "
-                                   f"because {verdicts[0].branch.all_steps()[-1].rule}", outcome=UNKNOWN)
+                                   f"because {rule}", outcome=UNKNOWN, setting=rule)
 
 
 CHECK = Check("reverse paths", [NETWORK], of_family=_of_family, of_hop=_of_hop)

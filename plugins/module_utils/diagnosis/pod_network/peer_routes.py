@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from ...netfilter.kernel.routes import MAIN_TABLE, Route
 from ...netfilter.model import IPV6
 from ...trace.evaluate.connection import arrival_interface
+from ...trace.evaluate.forwarding import unroutable_reason
 from ...trace.evaluate.path import End
 from ...trace.model.packets import NEW, Packets
 from ...trace.model.ranges import Ranges, contains, intersect, only, single, subtract, union
@@ -171,7 +172,7 @@ class PeerRoutes:
         if route.type != UNICAST:
             if route.network:
                 text = f"the route `{route.type} {route.network}` discards the packets for {self.describe(to_peer)}"
-            return to_peer.stopped(NO_ROUTE, text)
+            return to_peer._replace(cause=Cause(NO_ROUTE, text, setting=unroutable_reason(route)))
         instead = f"the gateway {route.gateway}" if route.gateway else ", ".join(route.interfaces)
         text += f", so their packets go to {instead}"
         if expected:

@@ -106,11 +106,17 @@ def _without_route(branch: Branch) -> Verdict | None:
     route = branch.route or NO_ROUTE
     if route.type in (UNICAST, *RECEIVED) and route.interfaces:
         return None
+    return dropped(branch, UNROUTABLE, unroutable_reason(route))
+
+
+def unroutable_reason(route: Route) -> str:
+    """Return why a route passes no packets."""
     if route.type in (NO_ROUTE.type, UNICAST, *RECEIVED):
-        return dropped(branch, UNROUTABLE, "there is no route to the destination")
+        return "there is no route to the destination"
+    if not route.network:
+        return f"the routing rule {route.metric} (ip rule) has the action {route.type}"
     table = "" if route.table == MAIN_TABLE else f" table {table_name(route.table)}"
-    return dropped(branch, UNROUTABLE, f"the route is `{route.type} {route.network}{table}`" if route.network else
-                   f"the routing rule {route.metric} (ip rule) has the action {route.type}")
+    return f"the route is `{route.type} {route.network}{table}`"
 
 
 def _without_forwarding(routing: Routing, branch: Branch, interface: str | None) -> Verdict | None:
