@@ -16,6 +16,7 @@
   ignore_unreachable: true
   when: fleet_prepares
 
+# nodenet_probe is the entry of nodenet_probes that is running.
 - name: Run the probes
   nodenet_probe:
     probe: "{{ nodenet_probe }}"
