@@ -37,7 +37,8 @@ def objects(*names: str) -> dict[str, Any]:
 
 
 def configure(fleet: Fleet, **variables: Any) -> None:
-    fleet.set_variables(nodenet_cluster_file="cluster.json", **variables)
+    # The role prerequisites would install packages and write to /etc on this machine.
+    fleet.set_variables(nodenet_cluster_file="cluster.json", node_prerequisites=False, **variables)
     inventory = yaml.safe_load((fleet.folder / "inventory.yml").read_text())
     for host, address in ADDRESSES.items():
         if address:
