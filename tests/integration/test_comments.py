@@ -77,7 +77,8 @@ def test_foreign_and_hand_edited_rules_in_a_plan(tmp_path):
 def test_no_text_becomes_markup_in_the_plan(tmp_path, text):
     def markdown(name):
         host = name.replace("/", "")
-        traffic = {"count": 1, "effects": {"dropped": 1}, "changes": [{"effects": ["dropped"], "text": name}]}
+        fields = dict.fromkeys(("text", "service", "protocol", "destination", "source"), name)
+        traffic = {"count": 1, "effects": {"dropped": 1}, "changes": [{"effects": ["dropped"], **fields}]}
         record(tmp_path, host, changed=True, warnings=[name], traffic=traffic,
                option_changes=[{"name": "interface_filter", "before": name, "after": name}],
                diff=[{"before_header": name, "after_header": name, "before": "", "after": name}])
@@ -94,6 +95,8 @@ def test_no_text_becomes_markup_in_the_plan(tmp_path, text):
 
 def test_the_error_of_a_module_has_no_escape_code():
     class Module:
+        params = {}
+
         def fail_json(self, msg, **_result):
             raise SystemExit(msg)
 
