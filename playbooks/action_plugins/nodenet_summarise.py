@@ -41,7 +41,8 @@ class ActionModule(ActionBase):
         problem = ignored_pattern(variables, self._task)
         if problem:
             Display().warning(problem)
-        arguments = dict(self._task.args)
+        # A merge has none of these.
+        arguments = {"survey": "", "publish": False, "window": None, "audit": True, **self._task.args}
         survey, publishes, window = (arguments.pop(name) for name in ("survey", "publish", "window"))
         if survey:
             arguments["snapshot"] = {**arguments["snapshot"], "survey": survey}

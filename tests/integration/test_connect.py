@@ -386,7 +386,8 @@ def test_the_playbook_verify(cluster):
         run = run_playbook(folder, "metal.nodenet.verify", "--check").ok()
         assert (run.text.count("TASK [Open or check"), "2 nodes: 2 ok" in run.text, run.changed()) == (1, True, False)
         filter_on_switch(cluster, "ip saddr 192.0.2.11 udp dport 8472 drop")
-        run_playbook(folder, "metal.nodenet.verify").failed("1 ok, 1 broken", "lost between node1 and", "node1 to node2")
+        run_playbook(folder, "metal.nodenet.verify").failed("1 ok, 1 broken",
+                                                            "lost between node1 and", "node1 to node2")
     report = json.loads((folder / ".nodenet/verify.json").read_text())
     assert report["summaries"]["node2"]["measured"]["ipv4"][0]["destination"] == "10.244.1.10:8080"
     assert [(cell["predicted"]["result"], cell["measured"]["result"]) for cell in report["matrix"]["cells"]
