@@ -157,3 +157,13 @@ def test_one_link_or_route_is_one_finding(start_cluster, script):
     cluster = start_cluster(CALICO, count=2)
     cluster.run("node2", script)
     assert [finding.severity for finding in Seen(cluster).report.findings].count("broken") == 1
+
+
+def test_a_node_that_does_not_masquerade_unlike_the_others(start_cluster):
+    cluster = start_cluster(FLANNEL, count=2)
+    cluster.servers.listen(cluster.hosts["outside"], "192.0.2.254", [80])
+    cluster.run("node1", "iptables -t nat -N FLANNEL-POSTRTG; iptables -t nat -A POSTROUTING -j FLANNEL-POSTRTG;"
+                         "iptables -t nat -A FLANNEL-POSTRTG -s 10.244.0.0/16 ! -d 10.244.0.0/16 -j MASQUERADE")
+    assert cluster.connects("client1", "192.0.2.254")
+    assert not cluster.connects("client2", "192.0.2.254", seconds=BRIEFLY)
+    assert Seen(cluster).alarms.keys() == {("node2", "masquerade-missing")}

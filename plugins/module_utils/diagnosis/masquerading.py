@@ -22,6 +22,10 @@ MASQUERADE_MISSING = Code(
     "masquerade-missing", BROKEN, "pods leave the cluster with their own address, although their IPPool has "
     "`natOutgoing`, or the other nodes masquerade them",
     "Restart the program that masquerades pods on this node, such as calico-node, flannel or ip-masq-agent")
+POD_OUTSIDE_POOLS = Code(
+    "pod-outside-pools", BROKEN, "the address of a pod is in no IPPool, so Calico does not masquerade it, and gives "
+    "other nodes no route to it",
+    "Delete the pod, so that it gets an address of a pool, or add its network as an IPPool")
 POD_ADDRESS_KEPT = Code(
     "pod-address-kept", NOTE, "pods leave the cluster with their own address, which is right in a routed network",
     "Give the network routes to the pods, or let the CNI masquerade them")

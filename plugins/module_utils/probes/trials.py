@@ -23,6 +23,7 @@ from .model import (
     NO_ECHO,
     OPEN,
     PASSES,
+    TCP,
     Attempt,
     Connection,
     Prediction,
@@ -44,6 +45,8 @@ MOST_ATTEMPTS, _MOST_TRACED, _MOST_ALTERNATIVES = 3, 48, 12
 _THREADS = 32
 #: Seconds between two tagged connections. A server with a short backlog would drop a burst.
 _PAUSE = 0.02
+#: After one second, TCP would send a tagged request again, and perhaps to another endpoint.
+_TCP_SECONDS = 0.9
 NO_POD = "the node has no pod to connect from"
 
 
@@ -80,7 +83,8 @@ def _run_tagged(request: ProbeRequest) -> list[TrialResult]:
         given = sorted({connection.source for _tag, connection in request.tagged})
         sources, results = {source.address: source for source in find_sources(given, cleanup)}, []
         for tag, connection in request.tagged:
-            results.append(threads.submit(_run_given, sources, request.seconds, Trial([connection]), tag))
+            seconds = _TCP_SECONDS if connection.protocol == TCP else request.seconds
+            results.append(threads.submit(_run_given, sources, seconds, Trial([connection]), tag))
             time.sleep(_PAUSE)
         return [result.result() for result in results]
 

@@ -23,8 +23,6 @@ from ...module_utils.probes.model import (
 from ...module_utils.probes.tags import MOST_TAGS
 from .observed import BEYOND, IN_NODE, Observation, ObservedPath
 
-#: Seconds to wait for a reply. After one, TCP would send the request again, and perhaps to another endpoint.
-_SECONDS = 0.9
 #: A watcher lives for this many seconds, and for so many more for each node.
 _LIFE, _LIFE_PER_NODE = 60, 15
 #: How often the watch is repeated with nodes to which packets have gone unexpectedly.
@@ -47,6 +45,8 @@ class Pursuit:
         #: For a client outside: how long it is awaited, and the ports of the endpoints.
         self.client_seconds = 0
         self.client_ports: Sequence[int] = ()
+        #: How much longer the rounds take, because Ansible passes other hosts, too.
+        self.extra_seconds = 0.0
         #: Whether the node of a loss traces the connection as it has arrived there.
         self.asks_rules = False
         self.paths: list[ObservedPath] = []
@@ -80,7 +80,7 @@ class Pursuit:
             self.prefix, self._name = (secrets.randbelow((1 << 24) - 1) + 1) << 8, secrets.token_hex(16)
             return dict.fromkeys(self._watching, ProbeRequest(watch=self._order()))
         if self._stage == _SEND:
-            return {node: ProbeRequest(tagged=self._tagged(node), seconds=_SECONDS)
+            return {node: ProbeRequest(tagged=self._tagged(node), seconds=2)
                     for node in self._watching if self._tagged(node)}
         if self._stage == _FETCH:
             return dict.fromkeys(self._watching, ProbeRequest(fetch=self._name))
@@ -92,7 +92,7 @@ class Pursuit:
     def _order(self) -> WatchOrder:
         of_nodes = [address for address, node in self._owners.items() if node in self._nodes]
         order = WatchOrder(self.prefix, self._name, list(dict.fromkeys([*self._addresses, *of_nodes]))[:MOST_TAGS],
-                           _LIFE + _LIFE_PER_NODE * len(self._nodes) + self.client_seconds)
+                           _LIFE + _LIFE_PER_NODE * len(self._nodes) + self.client_seconds + self.extra_seconds)
         if not self.client_seconds:
             return order
         [(_node, connection)] = self._connections

@@ -52,7 +52,7 @@ class Sample:
         owners.pop("", None)
         connections = [(failure.route.node, failure.connection) for failure in self._failures] * _COPIES
         self.pursuit = Pursuit(connections, filter(None, [*dict(connections), *ends.values()]), owners, ends)
-        self.pursuit.asks_rules = True
+        self.pursuit.asks_rules, self.pursuit.extra_seconds = True, len(nodes) / 2
 
     def results(self) -> Iterator[tuple[Failure, PlacedLoss | None]]:
         """Yield each failure that was followed with its place; None if it has not happened again."""

@@ -109,6 +109,9 @@ def _with_packets(predicted: Answer, question: Question, remarks: Mapping[Findin
             f"{node}: real connections pass, although the model says: {cause.evidence}" for node, cause in problems])
         proof = Proof(question, paths, probes)
     word, summary = _corrected(proof, answer.word) or (answer.word, answer.summary)
+    reaches_endpoint = question.source.node and question.endpoints.keys() & proof.watched.reached
+    if word == NO and reaches_endpoint and not proof.has_failed and not any(map(_outlasts_handshake, paths)):
+        word, summary = UNKNOWN, f"Unknown for some paths. Real connections reach {_some(proof.watched.reached)}."
     details = answer.details if answer.word != YES or word == YES else list(_remarks(remarks))
     is_tested = bool(proof.watched.answered or proof.has_failed or proof.working)
     caveat = "A prediction: no packet has proved it." if question.source.node else answer.caveat

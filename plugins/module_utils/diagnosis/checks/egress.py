@@ -28,8 +28,7 @@ from ..clients import INTERNET, Client, host_in
 from ..drops import BLOCKED
 from ..frontends import OUTSIDE_HOST
 from ..judge import judge
-from ..masquerading import MASQUERADE_MISSING, POD_ADDRESS_KEPT, POD_MASQUERADED, source_cause
-from ..networks.calico_nat import POD_OUTSIDE_POOLS
+from ..masquerading import MASQUERADE_MISSING, POD_ADDRESS_KEPT, POD_MASQUERADED, POD_OUTSIDE_POOLS, source_cause
 from ..networks.cni import PodPool
 from ..pod_network.network import PodNetwork
 from ..policies.denial import NETWORK_POLICY

@@ -19,6 +19,7 @@ from ...trace.model.ranges import intersect
 from ...trace.model.routing import RECEIVED, UNICAST
 from ...trace.model.values import address_number, network_ranges
 from ..cause import Cause
+from ..masquerading import POD_OUTSIDE_POOLS
 from ..pod_network.facts import POD_GATEWAY
 from . import calico_nat
 from .calico_bgp import bgp_setup, expected_without_tunnel
@@ -115,7 +116,7 @@ class Calico(Cni):
         if not any(route.gateway and network.pool_of(network_ranges(route.network)[0])
                    for route in network.view.pod_routes):
             return None
-        return Cause(calico_nat.POD_OUTSIDE_POOLS, f"the pod {title} with the address "
+        return Cause(POD_OUTSIDE_POOLS, f"the pod {title} with the address "
                      f"{network.view.rules.address_text(address)} is in no IPPool, so this node has no route to it")
 
     def _subnet(self, node: str) -> str:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING
 
-from ...finding import BROKEN, Code
 from ...trace.model.packets import Branch, Step
 from ...trace.model.ranges import only_interface
 from ..cause import UNKNOWN, WORKS, Cause
@@ -16,6 +15,7 @@ from ..masquerading import (
     MASQUERADE_MISSING,
     POD_ADDRESS_KEPT,
     POD_MASQUERADED,
+    POD_OUTSIDE_POOLS,
     exempting_step,
     masquerading_step,
 )
@@ -24,10 +24,6 @@ from .cni import PodPool
 if TYPE_CHECKING:
     from ..pod_network.network import PodNetwork
 
-POD_OUTSIDE_POOLS = Code(
-    "pod-outside-pools", BROKEN, "the address of a pod is in no IPPool, so Calico does not masquerade it, and gives "
-    "other nodes no route to it",
-    "Delete the pod, so that it gets an address of a pool, or add its network as an IPPool")
 _CALICO_CHAIN = "cali-nat-outgoing"
 
 
