@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The inventory and the command in the section "Audit your cluster" of README.md."""
+"""The installation, the inventory and the audit of README.md."""
 
 from __future__ import annotations
 
@@ -10,12 +10,12 @@ import shlex
 from pathlib import Path
 
 TOP = Path(__file__).parents[2]
-_SECTION = (TOP / "README.md").read_text(encoding="utf-8").partition("\n## Audit your cluster\n")[2].split("\n## ")[0]
+_README = (TOP / "README.md").read_text(encoding="utf-8")
 
 
 def _find(pattern: str) -> str:
-    found = re.search(pattern, _SECTION, re.MULTILINE)
-    assert found, f'The section "Audit your cluster" of README.md has no match for {pattern}'
+    found = re.search(pattern, _README, re.MULTILINE)
+    assert found, f"README.md has no match for {pattern}"
     return found[1]
 
 

@@ -32,9 +32,9 @@ def test_the_installation_and_the_task_of_the_readme(lab):
     output = lab.exec("ctl", "env", "-C", str(readme.TOP), "ANSIBLE_COLLECTIONS_PATH=/run/readme", *readme.INSTALL)
     assert "installed successfully" in output
     task = re.search(r"```yaml\n([^`]*# (kubectl .*)[^`]*)", (readme.TOP / "README.md").read_text(encoding="utf-8"))
-    lab.ctl.write("cluster.json", lab.exec("ctl", *task[2].split()))
-    lab.ctl.write("own.yml", yaml.safe_dump([
-        {"hosts": "node1", "become": True, "gather_facts": False, "tasks": yaml.safe_load(task[1])}]))
+    lab.exec("ctl", "bash", "-c", task[2])
+    [play] = yaml.safe_load(task[1])
+    lab.ctl.write("own.yml", yaml.safe_dump([{**play, "hosts": "node1", "gather_facts": False}]))
     assert not lab.playbook("own.yml").ok().changed()
 
 
