@@ -104,7 +104,7 @@ def test_an_apply_on_three_nodes_prints_at_most_150_lines(fleet: Fleet) -> None:
         nodenet_cluster_file="cluster.json", nodenet_strict=True, nodenet_probes=PROBES, nodenet_current_endpoints=True,
         node_calico_nat=True, calico_nat_floating_ip_mappings=[], calico_nat_service_loop_block_cidrs=["10.96.0.0/12"],
         persistence_units="never", prerequisites_br_netfilter=False, prerequisites_bridge_nf_call=False,
-        prerequisites_sysctl_file=f"{fleet.folder}/{{{{ inventory_hostname }}}}.conf")
+        prerequisites_install=False, prerequisites_sysctl_file=f"{fleet.folder}/{{{{ inventory_hostname }}}}.conf")
     fleet.playbook("plan").ok()
     run = fleet.playbook("apply", **PLAN).ok()
     assert run.stdout.endswith("\n3 nodes: 3 changed\n")

@@ -52,7 +52,7 @@ install_debian_packages() {
         lint) commands="git:git shellcheck:shellcheck" ;;
         test) commands="$commands $for_tests" ;;
         slow) commands="$commands $for_tests shellcheck:shellcheck podman:podman chromium:chromium
-            ssh:openssh-client sshd:openssh-server sudo:sudo" ;;
+            modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo" ;;
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
             depmod:kmod qemu-system-x86_64:qemu-system-x86 podman:podman apparmor_parser:apparmor" ;;
         lab) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nfacct:nfacct nft:nftables
