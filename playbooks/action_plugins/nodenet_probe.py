@@ -26,7 +26,8 @@ class ActionModule(Step):
         try:
             result = self._repeat(call_of(probe, kind))
         except AnsibleConnectionFailure:
-            return {"failed": True, "msg": f"probe {probe['name']}: {self._task.delegate_to} is unreachable"}
+            target = self._task.delegate_to or self.host
+            return {"failed": True, "msg": f"probe {probe['name']}: {target} is unreachable"}
         if result.get("failed"):
             result["msg"] = f"Run probe ({KINDS[kind]}): {probe['name']}: {error_of(result)}"
         result.pop("ansible_facts", None)

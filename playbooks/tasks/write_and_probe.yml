@@ -21,7 +21,7 @@
   nodenet_probe:
     probe: "{{ nodenet_probe }}"
     kind: "{{ fleet_probe.kind }}"
-  delegate_to: "{{ 'localhost' if nodenet_probe.from | default('node') == 'controller' else inventory_hostname }}"
+  delegate_to: "{{ 'localhost' if nodenet_probe.from | default('node') == 'controller' else omit }}"
   become: "{{ fleet_probe.kind == 'command' and nodenet_probe.from | default('node') == 'node' }}"
   loop: "{{ [] if ansible_check_mode else fleet_decision.probes }}"
   loop_control:

@@ -235,7 +235,7 @@ def test_probes_run_on_the_node_or_the_controller(fleet: Fleet) -> None:
     where = "test \"$(ip netns identify)\" = "
     probes = [{"name": "from the node", "command": ["sh", "-c", f"{where} '{name}'"]},
               {"name": "from the controller", "from": "controller", "command": ["sh", "-c", f"{where} ''"]}]
-    fleet.playbook("apply", "--limit", "node1", nodenet_probes=probes, nodenet_probe_tasks="probe.yml").ok()
+    fleet.playbook("apply", "--limit", "node1", nodenet_probes=probes * 2, nodenet_probe_tasks="probe.yml").ok()
     assert (fleet.folder / "called-node1").exists()
 
 
