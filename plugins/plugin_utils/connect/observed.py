@@ -154,7 +154,7 @@ class Observation:
     def _at_source(self, path: ObservedPath) -> Loss:
         source, report = path.attempt.connection.source, self._reports.get(path.node)
         if report is None:
-            return Loss(UNSEEN, path.node, "", f"no node saw the request. Watched: {first_names(list(self._reports))}")
+            return Loss(UNSEEN, path.node, "", f"the request was not seen on {first_names(list(self._reports))}")
         if source in report.pods:
             return Loss(IN_POD, path.node, source, f"the request does not leave the pod {source} on {path.node}")
         return Loss(IN_NODE, path.node, "", f"the request is lost within {path.node}, before any interface")
@@ -194,7 +194,7 @@ class Observation:
                     yield f"it arrives on {step.seen.link} of {step.host} with the MAC address of another host"
             if seen.exit == INTO_VPN:
                 yield f"{seen.link} hides the packet, so either node can also have dropped its outer packet"
-            elif seen.exit == TO_NETWORK and not self._owner(seen.next_hop):
+            elif seen.exit == TO_NETWORK and seen.next_hop != seen.destination and not self._owner(seen.next_hop):
                 yield f"its next hop is {seen.next_hop}, which is no node"
             if seen.program:
                 yield f"{seen.program} of {seen.link} can hide the next step"

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from ...module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ...module_utils.diagnosis.proxy_rules import OTHER_PROXY
 from ...module_utils.finding import BROKEN, Code, Finding
 from ...module_utils.probes.model import ANSWERED, INTERCEPTED, SERVER_FAILURE
 from ..connect.judge import SUSPECTS, loss_text
@@ -52,7 +53,8 @@ class Watched:
     def is_explained(self, loss: Loss) -> bool:
         """Return whether the model has a cause on a node at the place of a loss."""
         problems = filter(None, (path.problem for path in self._predicted))
-        return any(node in loss.nodes and cause.code != NOT_DIAGNOSED for node, cause in problems)
+        return any(node in loss.nodes or loss.place == UNSEEN for node, cause in problems
+                   if cause.code not in (NOT_DIAGNOSED, OTHER_PROXY))
 
     def findings(self, subject: str) -> dict[Finding, set[str]]:
         """Return a finding for each place, with its nodes."""
