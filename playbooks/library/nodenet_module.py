@@ -52,7 +52,6 @@ def _ansible_module(options: Any) -> AnsibleModule:
 def _definition(name: str) -> Any:
     """Return the definition of a module that changes rules."""
     if name == "kube_nat_chains":
-        from ansible_collections.metal.nodenet.plugins.module_utils.agent import proxy_imports  # noqa: F401
         from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.module import KUBE_NAT_CHAINS
         return KUBE_NAT_CHAINS
     if name == "calico_host_ips":
