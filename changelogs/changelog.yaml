@@ -819,11 +819,6 @@ releases:
         - prerequisites role - it is one task, with one call to a node that needs
           no package. It warns if another file overrides one of its sysctls at boot.
         - roles - they have the tag ``nodenet``, and the tag of their name.
-      release_summary: Each tool, request and node has a time limit, and a guard rolls
-        back also on a node where other programs change nftables all the time. The
-        Calico modules can manage single entries, and the rules follow kube-proxy's
-        feature gates. One switch makes a change window strict, and the collection
-        writes the CI files that test a pull request with Molecule.
     fragments:
       - 0.3.0.yml
       - api-time-limits.yml

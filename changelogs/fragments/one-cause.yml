@@ -2,7 +2,8 @@
 minor_changes:
   - verify - findings of a node with the same deciding rule, sysctl, route or link are shown as one.
   - verify, explain - add the warnings ``client-address-lost``, ``not-announced`` and ``conntrack-timeout``.
-  - verify, explain - find more UDP flows to a host port that lead to a deleted pod, and print the command that deletes them.
+  - verify, explain - find more UDP flows to a host port that lead to a deleted pod, and print the command that
+    deletes them.
   - verify - the page and the Markdown report explain their codes. The manual has a heading for each code.
 bugfixes:
   - verify - warnings with the same text keep all of their hosts.

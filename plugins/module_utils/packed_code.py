@@ -10,7 +10,6 @@ the controller's time for a host depends mostly on the amount of data that SSH h
 from __future__ import annotations
 
 import base64
-import json
 import os
 import sys
 import zlib
@@ -57,7 +56,8 @@ class _Importer:
 
 def encode(sources: dict[str, str]) -> str:
     """Return these files as packed code. The keys are paths below ``module_utils``."""
-    return base64.b64encode(zlib.compress(json.dumps(sources, sort_keys=True).encode(), 9)).decode()
+    text = "\0".join(f"{path}\n{source}" for path, source in sorted(sources.items()))
+    return base64.b64encode(zlib.compress(text.encode(), 9)).decode()
 
 
 def import_from(code: str, *names: str) -> list[ModuleType]:
@@ -66,5 +66,6 @@ def import_from(code: str, *names: str) -> list[ModuleType]:
     ``code`` can be empty if the collection is installed.
     """
     if code:
-        sys.meta_path.insert(0, _Importer(json.loads(zlib.decompress(base64.b64decode(code)))))
+        files = zlib.decompress(base64.b64decode(code)).decode().split("\0")
+        sys.meta_path.insert(0, _Importer(dict(file.split("\n", 1) for file in files)))
     return [import_module(f"{PACKAGE}.{name}") for name in names]

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import traffic
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip
 from support.calico import everything
 from support.policy_nodes import RECORDINGS
@@ -30,7 +30,7 @@ def test_recorded_nodes(nft_node, state, module, arguments, subject, effect):
 
 
 def test_an_unfinished_comparison_refuses_before_anything_is_written(nft_node, monkeypatch):
-    monkeypatch.setattr(traffic, "MOST_STEPS", 0)
+    monkeypatch.setattr(rows, "MOST_STEPS", 0)
     before = everything(nft_node)
     arguments = {"module": calico_masq, "backend": "nft", "pools": [POOL]}
     assert nft_node.module(check=True, **arguments)["traffic"]["unfinished"].endswith("steps is used up")

@@ -195,6 +195,7 @@ def test_the_playbook_with_live_unreachable_and_saved_nodes(hosts: Hosts, tmp_pa
         (tmp_path / f"{name}.iptables-save").write_text(hosts[name].save("ipv4"))
     run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_saves=str(tmp_path),
                        kube_nat_detect_local={"cidrs": ["172.16.0.0/16"]})
-    run.failed("Answer: No. Cause: node2:", "{{ 7 * 7 }}", "Warning: node1: kube-proxy's clusterCIDR 172.16.0.0/16")
+    run.failed("Answer: No. A prediction", "Cause: node2:",
+               "{{ 7 * 7 }}", "Warning: node1: kube-proxy's clusterCIDR 172.16.0.0/16")
     assert "Origin:" not in run.text
     assert "<code>blocked</code>" in (tmp_path / ".nodenet/explain.html").read_text()

@@ -22,7 +22,8 @@ def test_a_drop_on_the_node_of_the_endpoint_is_named(lab: Lab) -> None:
         run = lab.playbook("explain", "-e", "source=default/cart", "-e", "service=default/web2")
     finally:
         lab.exec("node2", "iptables", "-w", "-D", *drop)
-    run.failed("Answer: No. Cause: node2:", "-d 10.244.2.0/24 -j DROP", "Fix:")
+    run.failed("Answer: No. A prediction", "Cause: node2:",
+               "-d 10.244.2.0/24 -j DROP", "Fix:")
     assert run.text.count("(item=") == 2
     assert "the request fails here" in (lab.home / ".nodenet/explain.html").read_text()
 

@@ -52,11 +52,8 @@ install_debian_packages() {
         lint) commands="git:git shellcheck:shellcheck" ;;
         test) commands="$commands $for_tests" ;;
         slow) commands="$commands $for_tests shellcheck:shellcheck podman:podman chromium:chromium
-<<<<<<< HEAD
-            ssh:openssh-client sshd:openssh-server sudo:sudo wg:wireguard-tools wireguard-go:wireguard-go" ;;
-=======
-            modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo" ;;
->>>>>>> main
+            modprobe:kmod ssh:openssh-client sshd:openssh-server sudo:sudo wg:wireguard-tools
+            wireguard-go:wireguard-go" ;;
         vm) commands="$commands sysctl:procps ipset:ipset conntrack:conntrack nft:nftables ipvsadm:ipvsadm cpio:cpio
             depmod:kmod qemu-system-x86_64:qemu-system-x86 podman:podman apparmor_parser:apparmor
             wg:wireguard-tools" ;;

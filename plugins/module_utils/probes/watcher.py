@@ -114,8 +114,9 @@ class _Watcher:
             if (asked.address, asked.sender) not in self._answered and time.time() - asked_at / 1e9 > _ARP_SECONDS:
                 unanswered.setdefault((asked.address, asked.sender), asked)
         # The kernel can have given up on an address without asking again.
+        wanted = {*self._selection.neighbours, *map(self._exits.next_hop, {seen.destination for seen in sightings})}
         failed = [Solicitation(entry.address, "", "", entry.interface) for entry in read_neighbours()
-                  if entry.state in ("failed", "incomplete") and entry.address in self._selection.neighbours]
+                  if entry.state in ("failed", "incomplete") and entry.address in wanted]
         return WatchReport(sightings, [*unanswered.values(), *failed], list(filter(None, self.sockets.values())),
                            self._exits.addresses, self._hidden, self._received, time.process_time())
 

@@ -123,6 +123,8 @@ class Proof:
     def proved(self) -> set[str]:
         """The subjects of ``coverage.py`` that need no longer be named as not checked."""
         targets = [target for target, paths in self._paths.items() if any(path.status == WORKS for path in paths)]
+        if not self._question.source.node and self.watched.answered:
+            return {coverage.ANNOUNCEMENT}
         if self._outcome != ANSWERED:
             return set()
         subjects = set()

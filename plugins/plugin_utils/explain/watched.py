@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ...module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ...module_utils.diagnosis.cause import NOT_DELIVERED, NOT_DIAGNOSED, NOT_MASQUERADED
+from ...module_utils.diagnosis.judge import DIVERTED, OLD_RULES, UNMASQUERADED
 from ...module_utils.diagnosis.proxy_rules import OTHER_PROXY
 from ...module_utils.finding import BROKEN, Code, Finding
 from ...module_utils.probes.model import ANSWERED, INTERCEPTED, SERVER_FAILURE
@@ -20,6 +21,8 @@ PACKET_LOST = Code(
     "packet-lost", BROKEN, "only from `explain` with real packets: the last place that has seen a connection",
     "Check what can lose a packet at that place")
 _MOST_PLACES = 3
+#: With these causes, a node passes packets on, and they are lost elsewhere.
+_WRONG_TURNS = (DIVERTED, NOT_DELIVERED, NOT_MASQUERADED, OLD_RULES, UNMASQUERADED)
 
 
 class Watched:
@@ -50,11 +53,16 @@ class Watched:
         """Whether no node has seen the client outside."""
         return any(loss.place == UNSEEN for loss in self.by_loss)
 
-    def is_explained(self, loss: Loss) -> bool:
-        """Return whether the model has a cause on a node at the place of a loss."""
-        problems = filter(None, (path.problem for path in self._predicted))
-        return any(node in loss.nodes or loss.place == UNSEEN for node, cause in problems
-                   if cause.code not in (NOT_DIAGNOSED, OTHER_PROXY))
+    def is_explained(self, loss: Loss, path: ObservedPath) -> bool:
+        """Return whether the model has a cause at the place of a loss, or has predicted a wrong turn before it."""
+        for node, cause in filter(None, (predicted.problem for predicted in self._predicted)):
+            if cause.code in (NOT_DIAGNOSED, OTHER_PROXY):
+                continue
+            if node in loss.nodes or loss.place == UNSEEN:
+                return True
+            if cause.code in _WRONG_TURNS and any(step.node == node for step in path.request):
+                return True
+        return False
 
     def findings(self, subject: str) -> dict[Finding, set[str]]:
         """Return a finding for each place, with its nodes."""
@@ -69,7 +77,7 @@ class Watched:
             if path.loss is None:
                 continue
             yield "Lost", f"{loss_text(path.loss)} ({PACKET_LOST.name})"
-            if not self.is_explained(path.loss):
+            if not self.is_explained(path.loss, path):
                 yield "Check", f"No rule, route or entry that is known explains this. Check {SUSPECTS[path.loss.place]}"
         if len(self.by_loss) > _MOST_PLACES:
             yield "Lost", f"at {len(self.by_loss) - _MOST_PLACES} more places, which the page shows"

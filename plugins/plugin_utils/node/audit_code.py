@@ -19,7 +19,7 @@ from ...modules.node_audit import PACKED_MODULES, SEPARATOR
 from ..files import once_per_run
 
 _FOLDER = Path(__file__).resolve().parents[2] / "module_utils"
-_STRING_OR_COMMENT = r"""(?s)(\"{3}(?:[^\\]|\\.)*?\"{3}|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')|#[^\n]*"""
+_STRING_OR_FILLER = r"""(?s)(\"{3}(?:[^\\]|\\.)*?\"{3}|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')|#[^\n]*|( ) {3}"""
 
 
 def audit_arguments(request: AuditRequest) -> dict[str, Any]:
@@ -31,7 +31,7 @@ def audit_arguments(request: AuditRequest) -> dict[str, Any]:
 def sources_of(names: Iterable[str]) -> dict[str, str]:
     """Return the files of these modules and of all that they can import, by the path below ``module_utils``.
 
-    Comments and docstrings are left out. All other lines keep their numbers.
+    Comments and docstrings are left out, and four blanks become one. All lines keep their numbers.
     """
     sources: dict[str, str] = {}
     waiting, seen = set(names), {""}
@@ -74,4 +74,4 @@ def _without_comments(source: str, statements: Iterable[ast.AST]) -> str:
             docstring = statement.body[0]
             span = slice(docstring.lineno - 1, docstring.end_lineno)
             lines[span] = [" " * docstring.col_offset + '""', *[""] * (len(lines[span]) - 1)]
-    return re.sub(_STRING_OR_COMMENT, r"\1", "\n".join(lines))
+    return re.sub(_STRING_OR_FILLER, r"\1\2", "\n".join(lines))

@@ -52,12 +52,14 @@ def test_only_addresses_of_pods_are_targets(address):
     items = [*cluster(2), service("other", clusterIP="10.96.0.81"),
              endpoint_slice(endpoint(address, node="n1"), name="other", service_name="other"),
              {"kind": "IPPool", "metadata": {"name": "no-nat"}, "spec": {"cidr": "203.0.113.0/24", "disabled": True}}]
-    assert _targets(items) == {"10.1.1.5"}
+    assert _targets(items) == {"10.1.1.5", "10.96.0.80"}
     assert (address in _targets(items, [Pod("shop", "cart", "n1", [address])])) == (address == "203.0.113.5")
 
 
 def _silence(request):
     """Return the response of a node whose connections all get no reply."""
+    if not request.pod_networks:
+        return "it cannot watch"
     source, trials = request.pod_networks[0].replace(".0/24", ".9"), []
     for trial in request.trials:
         connections = [connection._replace(source=source) for connection in trial.connections]
@@ -72,7 +74,7 @@ def test_requests_stay_small_and_rounds_few_if_nothing_works_on_1000_nodes():
     while requests := survey.next_requests():
         sizes.append(max(len(json.dumps(request)) for request in requests.values()))
         survey.receive({node: _silence(request) for node, request in requests.items()})
-    assert (len(sizes), max(sizes) < 8000) == (4, True)
+    assert (len(sizes), max(sizes) < 8000) == (5, True)
     results = Counter((bool(entry["peer"]), entry["result"]) for summary in survey.summaries().values()
                       for entry in summary["measured"]["ipv4"])
     # The node of the DNS checks the queries of only some nodes.

@@ -102,7 +102,7 @@ def test_bad_input_is_named(options: dict[str, str], message: str) -> None:
     ("198.51.100.7", "203.0.113.5:80", "default/web:http at its load balancer IP 203.0.113.5:80/tcp",
      ["10.244.2.5:8080"]),
     ("shop/cart", "default/db", "the endpoints of the headless Service default/db:http",
-     ["10.244.1.6:8080", "10.244.2.6:8080"]),
+     ["10.244.1.6:80", "10.244.2.6:80"]),
     ("shop/cart", "default/db:9/udp", "the endpoints of the headless Service default/db",
      ["10.244.1.6:9", "10.244.2.6:9"]),
     ("shop/cart", "pod/default/web:http", "pod default/web at 10.244.1.7:8080/tcp", ["10.244.1.7:8080"]),

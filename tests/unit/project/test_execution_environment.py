@@ -21,7 +21,7 @@ _CONTROLLER_PLUGINS = ("action", "connection", "filter", "lookup", "plugin_utils
 #: Packages whose name differs from that of the import.
 _PACKAGES = {"yaml": "pyyaml", "websocket": "websocket-client"}
 #: Every execution environment has these. ansible-core depends on jinja2.
-_PROVIDED = {"ansible", "ansible_collections", "jinja2"}
+_PROVIDED = {"ansible", "ansible_collections", "jinja2", "markupsafe"}
 
 
 def _requirements(*paths: str) -> dict[str, list[Requirement]]:

@@ -13,7 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.felix.address_names 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import IPV4, CurrentSet, Table
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.traffic import check_traffic
-from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import traffic as traffic_module
+from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare import rows
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.difference import MOST_STEPS, compare_traffic
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows import traffic_of
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.traffic import KnownAddresses, RulesChange
@@ -146,7 +146,7 @@ def test_a_comparison_ends_with_its_budget(monkeypatch):
     traffic, steps = results[0]
     assert steps < 400
     assert (traffic["complete"], traffic["unfinished"]) == (False, "the budget of 300 steps is used up")
-    monkeypatch.setattr(traffic_module, "MOST_STEPS", 300)
+    monkeypatch.setattr(rows, "MOST_STEPS", 300)
     with pytest.raises(NetfilterError, match=r"refuse: not all connections were compared \(the budget of 300 steps"):
         check_traffic([rules], lambda _rule: "", ["masqueraded"])
 

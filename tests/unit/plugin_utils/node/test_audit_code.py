@@ -39,6 +39,7 @@ def _on_node(folder, sources, script):
 def _without_docstrings(source):
     tree = ast.parse(source)
     for node in ast.walk(tree):
+        node.col_offset = node.end_col_offset = 0
         if isinstance(node, (ast.Module, ast.ClassDef, ast.FunctionDef)):
             node.end_lineno = node.end_col_offset = None
             node.body = node.body[ast.get_docstring(node) is not None:]

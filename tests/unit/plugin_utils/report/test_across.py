@@ -63,8 +63,8 @@ def test_a_finding_decides_the_verdict_of_its_host_and_can_be_ignored(tmp_path):
 def test_a_failing_check_does_not_discard_the_others(tmp_path, monkeypatch):
     monkeypatch.setattr(all_checks, "CHECKS", (AcrossCheck("ratios", lambda _summaries: 1 / 0), *all_checks.CHECKS))
     findings = audit(tmp_path, a=2, b=1).hosts["b"].findings
-    assert [finding.code for finding in findings] == ["no-route", "not-diagnosed"]
-    assert findings[1].evidence.startswith("ratios could not be compared")
+    assert [finding.code for finding in findings] == ["check-failed", "no-route"]
+    assert findings[0].evidence.startswith("ratios could not be compared")
 
 
 def test_a_merge_compares_the_nodes_of_different_slices(tmp_path):
