@@ -82,7 +82,8 @@ def _contradiction(state, probe, answer):
         return "no policy denies this"
     seen = {next((visit.new_source for visit in reversed(path.visits) if visit.new_source), probe.get("source"))
             for path in answer.paths}
-    saw = probe.get("server_saw")
+    # The answer does not name the address that a node selects for itself.
+    saw = None not in seen and probe.get("server_saw")
     return f"the server saw {saw}" if saw and probe["answered"] and seen != set(saw) else ""
 
 

@@ -48,7 +48,8 @@ def test_the_chains_of_the_present_pods_tell_the_backend(tmp_path, is_swapped):
         (tmp_path / "node1.iptables-legacy-save").rename(tmp_path / "node1.iptables-nft-save")
         (tmp_path / "node1.iptables-save").rename(tmp_path / "node1.iptables-legacy-save")
     live, old = ("nft", "legacy") if is_swapped else ("legacy", "nft")
-    (finding,) = alarms(audit_files(items, tmp_path / "node1", MASQ))
+    finding, outage = alarms(audit_files(items, tmp_path / "node1", MASQ))
+    assert outage["code"] == "old-calico-chains"
     assert finding["evidence"].endswith(f"left over in the iptables backend {old}")
     assert f"Felix uses {live}" in finding["fix"]
 

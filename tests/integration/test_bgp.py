@@ -9,7 +9,7 @@ import sys
 from pathlib import Path
 
 import pytest
-from support.pod_network import Seen, check_healthy, everywhere, object_of
+from support.seen import Seen, check_healthy, everywhere, object_of
 from support.tunnel_cluster import CALICO, calico_object
 from support.waiting import wait_until
 

@@ -13,7 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
 from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads
 from support.explain import explain
 from support.network_audits import alarms_of, audit_states, captured, states_of
-from support.pod_network import Seen, check_healthy, everywhere, object_of
+from support.seen import Seen, check_healthy, everywhere, object_of
 from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 from support.waiting import wait_until
 from support.workloads import pod

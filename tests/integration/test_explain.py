@@ -101,7 +101,7 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
     ("node1", "iptables-nft -t nat -F KUBE-SERVICES; iptables-nft -t nat -A PREROUTING -j ACCEPT",
      ("(not-delivered)", "That agrees")),
     ("node1", "iptables-nft -t nat -F KUBE-SERVICES; ip link add kube-dummy-if type bridge",
-     ("but kube-router can", "(other-proxy)", "Answer:   Unknown")),
+     ("but kube-router can", "(other-proxy)", "No. Real connections fail")),
     ("node1", "iptables-nft -t raw -I PREROUTING -j NOTRACK", ("table raw", "That agrees")),
     ("node1", "iptables-nft -t nat -I PREROUTING -j DNAT --to 10.244.2.20", ("not an endpoint", "That agrees")),
     ("node1", "iptables-nft -N cali-fw-a; iptables-nft -A cali-fw-a -j DROP; iptables-nft -I FORWARD -j cali-fw-a",
@@ -183,7 +183,7 @@ def test_the_playbook_with_live_unreachable_and_saved_nodes(hosts: Hosts, tmp_pa
                     nodenet_cluster_file=str(tmp_path / "cluster.json"))
     run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_connect=True).ok()
     _check(run.flat, "Answer: Yes.", "That agrees", "The variable destination is not used, because service is set")
-    assert (run.text.count("(item="), run.text.count("TASK ["), "changed:" in run.text) == (2, 4, False)
+    assert (run.text.count("(item="), run.text.count("TASK ["), "changed:" in run.text) == (7, 4, False)
 
     inventory = tmp_path / "inventory.yml"
     inventory.write_text(inventory.read_text().replace(hosts["node2"].name, "nodenet-test-absent"))

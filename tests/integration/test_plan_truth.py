@@ -16,7 +16,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_table
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import plan_page
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_page
-from support.builders import endpoint_slice, service
+from support.builders import endpoint, endpoint_slice, service
 from support.fleet import Fleet, cluster
 from support.node import Node, node
 from support.reports import record
@@ -75,7 +75,9 @@ def test_a_new_service_names_the_clients_that_are_masqueraded(host: Node, tmp_pa
                                                               options: dict[str, Any], clients: str | None) -> None:
     task = {**PROXY, **options, "mode": mode, "allow_empty": True}
     run(host, **task, services=[], endpoint_slices=[])
-    planned = run(host, check=True, **task, services=[service()], endpoint_slices=[endpoint_slice("10.244.1.5")])
+    local = endpoint("10.244.1.5", node="node1")
+    planned = run(host, check=True, **{**task, "node_name": "node1"}, services=[service()],
+                  endpoint_slices=[endpoint_slice(local)])
     (change,) = planned["traffic"]["changes"]
     assert change["source"] == "anywhere"
     assert [(after["masqueraded"], after.get("masqueraded_from")) for after in change["after"]] == [

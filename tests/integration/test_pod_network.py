@@ -10,7 +10,7 @@ import json
 import pytest
 from support.builders import endpoint, endpoint_slice, kubernetes_node
 from support.fleet import Fleet
-from support.pod_network import Seen, check_healthy, everywhere, object_of
+from support.seen import Seen, check_healthy, everywhere, object_of
 from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 
 pytestmark = pytest.mark.slow

@@ -10,7 +10,7 @@ import zlib
 
 import pytest
 from support.network_audits import captured
-from support.pod_network import Seen, check_healthy
+from support.seen import Seen, check_healthy
 from support.tunnel_cluster import FLANNEL, HOST_GW
 
 pytestmark = pytest.mark.slow

@@ -1,57 +1,39 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Asks the audit and ``explain`` about a ``TunnelCluster``."""
+"""A test node with pods and an external client, each in its own network namespace."""
 
 from __future__ import annotations
 
-import re
-
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.pairs import Predictions
-
-from support.explain import explain
-from support.network_audits import alarms_of, audit_states, captured, states_of
+from support.node import Node
 
 
-class Seen:
-    """What the audit and ``explain`` make of a cluster. ``only``: the nodes that can be read."""
+class PodNetwork:
+    """Connects ``node`` to a client (192.0.2.99, on the other end of ``eth0``) and to pods (10.244.N.5)."""
 
-    def __init__(self, cluster, only=None, edit=None):
-        captures = captured({name: host for name, host in cluster.nodes.items() if not only or name in only})
-        if edit:
-            edit(captures)
-        self.items, self.states = cluster.items, states_of(captures)
-        self.report = audit_states(self.items, self.states, cluster.folder)
-        self.alarms, self.predictions = alarms_of(self.report), Predictions(self.report.summaries)
+    def __init__(self, node: Node, pods: int) -> None:
+        self.node = node
+        self.pods = [f"10.244.{number}.5" for number in range(1, pods + 1)]
+        self.client = Node(node.backend)
+        self.pod_nodes = [Node(node.backend) for _pod in self.pods]
 
-    def explain(self, source="10.244.1.20", destination="default/web2"):
-        return explain(self.items, self.states.get, source, destination)
+    def __enter__(self) -> PodNetwork:
+        self.node.exec("sysctl", "-qw", "net.ipv4.ip_forward=1")
+        self.node.ip("link", "set", "eth0-far", "netns", self.client.name)
+        self.client.ip("addr", "add", "192.0.2.99/24", "dev", "eth0-far")
+        self.client.ip("link", "set", "eth0-far", "up")
+        self.client.ip("route", "add", "default", "via", "192.0.2.11")
+        for number, (pod, address) in enumerate(zip(self.pod_nodes, self.pods)):
+            self.node.ip("link", "add", f"pod{number}", "type", "veth", "peer", "name", "eth0", "netns", pod.name)
+            self.node.ip("addr", "add", "169.254.1.1/32", "dev", f"pod{number}")
+            self.node.ip("link", "set", f"pod{number}", "up")
+            self.node.ip("route", "add", address, "dev", f"pod{number}")
+            pod.ip("addr", "add", f"{address}/32", "dev", "eth0")
+            pod.ip("link", "set", "eth0", "up")
+            pod.ip("route", "add", "169.254.1.1", "dev", "eth0", "scope", "link")
+            pod.ip("route", "add", "default", "via", "169.254.1.1")
+        return self
 
-    def check(self, host, code, pattern, word="no", also=(), **question):
-        """Check that a host has the only alarm, and that the answer names the same cause."""
-        assert self.alarms.keys() == {(host, code), *also}, self.alarms
-        assert re.search(pattern, self.alarms[host, code].evidence), self.alarms
-        answer = self.explain(**question)
-        assert answer.word == word, answer.summary
-        assert any(finding.code == code and re.search(pattern, finding.evidence) for finding in answer.findings), (
-            answer.findings)
-        return self.alarms[host, code]
-
-
-def object_of(cluster, kind, name):
-    return next(item for item in cluster.items if (item["kind"], item["metadata"]["name"]) == (kind, name))
-
-
-def everywhere(cluster, script):
-    for name in cluster.nodes:
-        cluster.run(name, script.replace("@", name[-1]))
-
-
-def check_healthy(cluster):
-    assert cluster.connects("client1", "10.96.0.2")
-    assert cluster.downloads("client1", 2)
-    seen = Seen(cluster)
-    assert seen.alarms == {}
-    assert seen.explain().word == "yes", seen.explain().summary
-    assert seen.predictions.is_known("node1", "node2")
-    assert seen.predictions.of("node1", "node2") is None
+    def __exit__(self, *_exception: object) -> None:
+        for one in (self.client, *self.pod_nodes):
+            one.close()

@@ -48,6 +48,8 @@ def kube_proxy(one: Node, folder: Path, pages: Mapping[str, str], address: str =
     """Run a process called kube-proxy that serves these pages over HTTP. ``arguments``: its command line."""
     program = folder / "kube-proxy"
     program.symlink_to(sys.executable)
+    # The real one sets this when it starts.
+    one.exec("sysctl", "-qw", "net.netfilter.nf_conntrack_tcp_timeout_close_wait=3600")
     host, _colon, port = address.rpartition(":")
     with _started("kube-proxy", one, [str(program), "-c", _SERVER, host, port, json.dumps(pages), *arguments]):
         deadline = time.monotonic() + 20

@@ -11,8 +11,8 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import format_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import parse_names
 from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
-from support.pod_network import everywhere
 from support.probes import explain_with_packets
+from support.seen import everywhere
 from support.tunnel_cluster import HOST_GW, tunnel_cluster
 
 

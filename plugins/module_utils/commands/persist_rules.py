@@ -94,8 +94,8 @@ def _install(options: PersistOptions, units: SystemdUnits | None, changes: Syste
     if units is None:
         changes.notes.append(
             f"no systemd units are installed (service manager: {service_manager()}, persistence_units: "
-            f'{options.units}). Run this command at boot, before the kubelet starts: "{command} restore"; and this '
-            f'one every {options.heal_interval} seconds, or manually after a flush: "{command} heal"')
+            f'{options.units}). Run "{command} restore" at boot, before the kubelet starts. Run it with "heal" instead '
+            f"every {options.heal_interval} seconds")
         return
     values = {"agent": agent, "command": command, "interval": options.heal_interval, "timeout": options.timeout}
     names = [RESTORE, *_HEALING] if options.heal else [RESTORE]

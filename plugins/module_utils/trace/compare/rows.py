@@ -222,6 +222,9 @@ def _note_masqueraded_clients(rules: RulesChange, outcomes: Sequence[dict[str, A
         if not masqueraded or not kept or outcome["result"] not in (DELIVERED, UNTRANSLATED):
             continue
         (remote, from_node), (kept_remote, kept_from_node) = _senders(masqueraded), _senders(kept)
+        # A pod that reaches itself is always masqueraded. That is not worth a list of all other networks.
+        itself = union(result.address for _change, shares in parts for result in shares if result.address)
+        remote = subtract(remote, intersect(itself, rules.addresses.pods)) or remote
         # Rules can also tell clients by their interface, which classes of packets do not have.
         overlap = intersect(remote, kept_remote) or (from_node and kept_from_node)
         text = "some clients" if overlap else describe_sources(rules.before, remote, from_node, rules.addresses.pods)
