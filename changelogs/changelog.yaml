@@ -673,12 +673,15 @@ releases:
           and may create network namespaces, which it needs on a node where other
           programs change nftables all the time.
       bugfixes:
+        - A check that crashes fails the audit, with the code ``check-failed``.
         - A plan names a switch of Calico's dataplane also on a node without a last-applied
           configuration.
         - A plan no longer says that all clients of a service are masqueraded if pods
           keep their address. The result has the masqueraded clients in ``masqueraded_from``.
         - A program that is only known by an interface or a table is no longer called
           running.
+        - A routing table for other packets no longer hides a missing route or tunnel.
+        - A table that could not be read no longer gives a No.
         - After Ctrl-C, SIGTERM or SIGHUP, the playbooks name an armed guard also
           on the terminal, because the same signal ends ``tee``. They also name a
           guard that was being armed at that moment.
@@ -716,13 +719,25 @@ releases:
         - The playbook ``apply`` refuses a switch such as ``nodenet_commit_confirm``
           that is neither true nor false, and a probe whose ``retries`` or ``delay``
           is no number. Before, such a switch counted as false.
+        - The pod network is diagnosed also if kube-proxy's rules are not compared.
+        - 'These are no longer alarms: a VLAN with a smaller MTU than its parent,
+          a tunnel that a mark routes into a trusted link, and Kube-OVN beside old
+          annotations of flannel.'
         - With ``expect_plan`` or ``refuse``, a module that must plan again while
           it writes, as on a busy node, writes only what is left of the checked plan.
           If another program has changed its chains meanwhile, it undoes the run and
           fails.
+        - With ``nodenet_connect``, ``explain`` no longer takes a rule against large
+          pings for an outage.
         - With ``remember=true`` and one family in ``families``, ``state=absent``
           keeps the other family in the last-applied configuration, and ``state=present``
           warns if the other family is no longer restored.
+        - '``explain`` says Yes only if the state of the nodes shows each step. It
+          says Unknown for missing files, for eBPF dataplanes, for links of other
+          kinds, and for a gateway that is not known to reach the pods. Real connections
+          decide in these cases.'
+        - cluster_snapshot - an IPPool that only load balancers use may be inside
+          a network of nodes.
         - cluster_snapshot, inventory plugin, playbooks - a server that sends single
           bytes or endless pages no longer keeps a run waiting, and neither does a
           credential plugin. A login in a browser that takes more than 60 seconds
@@ -733,6 +748,8 @@ releases:
         - commit_guard - a rollback logs who holds the node's lock, and kills a module
           or another program of the collection that does not release it. A rollback
           whose command hangs is tried again.
+        - explain - without a node's routes, ``dns-denied`` no longer names the policy
+          of another pod.
         - follow - the service reports a command that hangs in its log and in ``status``,
           and goes on. SIGTERM also ends it while a command hangs or another program
           holds the lock.
@@ -758,10 +775,31 @@ releases:
           also in nftables mode.
         - remove playbook - if one module fails, healing no longer restores the rules
           that other modules have removed.
+        - service_loop_block - an advertised IPPool that only load balancers use causes
+          no warning.
+        - verify - a label or a policy that changes during the audit no longer causes
+          ``set-lacks-pod``.
+        - verify - a node is not ``broken`` because it has no route to the pods of
+          a Node that is not ready.
+        - verify - a ready pod that listens on no port is a note, and the ``targetPort``
+          of a headless Service is ignored.
+        - verify - findings about delivery have the specific fix that ``explain``
+          prints.
+        - verify - the summary says ``1 differs``, and the page shows quoted rules
+          as code.
+        - verify - warnings with the same text keep all of their hosts.
+        - verify, explain - a drop in a chain such as ``SITE-POLICY`` is ``blocked``,
+          unless a policy engine owns the chain.
         - verify, plan, collect, nftables_readiness - after Ctrl-C or SIGTERM, the
           reports have the results of the finished nodes. Only the other nodes are
           errors.
       major_changes:
+        - The diagnosis has one model of the pod network. It checks BGP sessions (``bgp-down``),
+          the peers and allowed IPs of WireGuard (``allowed-ips``), and the gateway
+          of pods (``pod-gateway``).
+        - With ``nodenet_connect``, ``explain`` and ``verify`` follow real packets
+          to the place where they are lost. For a client outside the cluster, ``explain``
+          has the variable ``nodenet_watch``.
         - With ``nodenet_strict`` set to true, ``apply`` demands a reviewed plan,
           a probe and a guard. It refuses hosts that are no Nodes, and dropped or
           rejected connections that the plan did not show. The example inventory sets
@@ -770,6 +808,12 @@ releases:
         - A host that the inventory knows by its FQDN or by an address finds its Node,
           in the modules, roles, playbooks and audits. This also applies if ``node_name``
           only repeats the inventory's name. If several Nodes fit, the task fails.
+        - An audit warns about a Node that is not ready, and about one whose kube-proxy
+          or CNI agent is gone.
+        - Audits and ``explain`` read Calico's BGPPeers. Allow the verb ``list`` for
+          ``bgppeers``, or a note says that they were not checked.
+        - Cluster snapshots have format 6, ``verify.json`` has 3, and collected nodes
+          have 4. Older ones are still read.
         - Exports, saved files and archives on the controller can be encrypted with
           Ansible Vault.
         - If a module fails without root or the capability ``NET_ADMIN``, its message
@@ -795,6 +839,8 @@ releases:
         - The playbooks ``plan`` and ``apply`` run all modules of a node in one task,
           so their output is much shorter. The guard of a node is armed right before
           its rules are written.
+        - With ``nodenet_connect``, ``verify`` also connects to a cluster IP, from
+          a pod and from the node itself.
         - '``plan.md`` and ``plan.html`` say which inventory, limit, batches, guard,
           probes and refusals apply, and whether the window is strict. ``plan_report``
           has the option ``window`` for that.'
@@ -819,6 +865,32 @@ releases:
         - prerequisites role - it is one task, with one call to a node that needs
           no package. It warns if another file overrides one of its sysctls at boot.
         - roles - they have the tag ``nodenet``, and the tag of their name.
+        - verify - findings of a node with the same deciding rule, sysctl, route or
+          link are shown as one.
+        - verify - the page and the Markdown report explain their codes. The manual
+          has a heading for each code.
+        - verify - the warning ``host-policy`` reports a policy for a host endpoint
+          that cuts the node's pods off.
+        - verify, explain - ``felix-unhealthy`` names the policy or rule that blocks
+          Felix's health port on localhost.
+        - verify, explain - a denial names Calico's tier, the host endpoint, and ``preDNAT``,
+          ``doNotTrack`` or ``applyOnForward``. ``explain`` prints the destination
+          and port that the policy saw, and where a rule can allow the connection.
+          The comments of kube-router 2.11 are read.
+        - verify, explain - add the warnings ``client-address-lost``, ``not-announced``
+          and ``conntrack-timeout``.
+        - verify, explain - find more UDP flows to a host port that lead to a deleted
+          pod, and print the command that deletes them.
+        - verify, explain - listeners are read from ``/proc`` if the kernel lacks
+          socket diagnostics.
+      release_summary: '``explain`` and ``verify`` follow real packets to the place
+        where they are lost, and a predicted Yes needs evidence for each step. The
+        diagnosis of the pod network covers BGP and WireGuard, and shows one finding
+        for each cause. Each tool, request and node has a time limit, and a guard
+        rolls back also on a node where other programs change nftables all the time.
+        The Calico modules can manage single entries, and the rules follow kube-proxy''s
+        feature gates. One switch makes a change window strict, and the collection
+        writes the CI files that test a pull request with Molecule.'
     fragments:
       - 0.3.0.yml
       - api-time-limits.yml
@@ -828,11 +900,15 @@ releases:
       - hangs.yml
       - molecule-variables.yml
       - node-timeout.yml
+      - one-cause.yml
       - plan-review.yml
+      - pod-network.yml
+      - policies-and-pods.yml
       - roles-one-task.yml
       - single-entries.yml
       - stored-configuration.yml
       - strict-window.yml
+      - summary.yml
       - whole-playbooks.yml
     modules:
       - description: Do the work of the role persistence
