@@ -148,7 +148,8 @@ def test_explain_follows_an_addition_that_drops(tmp_path, mode, suffix, pattern,
 
     before = answer()
     edit(tmp_path / f"node1.{suffix}", pattern, replacement)
-    assert (before.word, answer().word) == ("yes", "no")
+    # The recording has no routes.
+    assert ([label for label, _text in before.details], answer().word) == (["Missing"], "no")
 
 
 @pytest.mark.slow

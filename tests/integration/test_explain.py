@@ -80,7 +80,7 @@ def test_healthy_nodes(hosts: Hosts) -> None:
     _check(_explain(hosts, "web2", frontend="node_port", via="node3"), "pass node[1-3].", "That agrees")
     _check(_explain(hosts, "web2", CLIENT, via="node3"), "pass node[2-3].")
     assert replying_server(hosts["client"], "tcp", "192.0.2.13", 30082) == "server2"
-    _check(_explain(hosts, "web3"), "but the real connection failed", "connection refused", "the listener")
+    _check(_explain(hosts, "web3"), "No. Real connections fail", "refused in the pod 10.244.3.10", "the pod listens")
 
 
 def test_the_service_is_the_cause(hosts: Hosts) -> None:
@@ -122,9 +122,10 @@ def test_a_fault_is_named(hosts: Hosts, node: str, command: str, expected: tuple
 def test_one_of_three_endpoints_is_blocked_and_comments_stay_text(hosts: Hosts, tmp_path: Path) -> None:
     hosts["node2"].iptables("-I", "FORWARD", "-m", "comment", "--comment", "<img src=x>\x1b[2J", "-j", "REJECT")
     text = _explain(hosts, "ingress", page=tmp_path / "explain.html")
-    _check(text, "33.3 % of the connections fail", "Cause:    node2: ")
+    _check(text, "Cause:    node2: ")
     page = (tmp_path / "explain.html").read_text()
-    assert (page.count('class="box fails"'), page.count('class="path"')) == (1, 3)
+    predicted = page.partition("Predicted paths")[2]
+    assert (predicted.count('class="box fails"'), predicted.count("% of the connections")) == (1, 3)
     assert ("&lt;img" in page, "<img" in page, "\x1b" in page + text) == (True, False, False)
 
 

@@ -108,7 +108,8 @@ def test_each_endpoint_of_a_headless_service_is_followed(cluster):
     entries = [endpoint(f"10.244.{n}.10", node=f"node{n}", ready=True) for n in cluster.numbers]
     ready = endpoint_slice(*entries, name="db", service_name="db")
     ready["metadata"]["labels"]["service.kubernetes.io/headless"] = ""
-    cluster.items += [service("db", clusterIP="None"), ready, service("none", clusterIP="None")]
+    cluster.items += [service("db", clusterIP="None", ports=[{"name": "http", "port": 8080}]), ready,
+                      service("none", clusterIP="None")]
     assert _ask(cluster, POD, "default/db")[0].word == "yes"
     cluster.run("node3", "iptables -I FORWARD -j DROP")
     answer, text = _ask(cluster, POD, "default/db")

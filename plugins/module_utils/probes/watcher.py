@@ -78,7 +78,7 @@ class _Watcher:
         self._received += len(packets)
         if self._received > _MOST_SIGHTINGS:
             raise NetfilterError(f"more than {_MOST_SIGHTINGS} packets were seen")
-        for seen_at, pod, link, ether_type, direction, data in sorted(packets):
+        for seen_at, pod, link, ether_type, direction, data in sorted(packets, key=lambda packet: packet[0]):
             content = self._reader.read(ether_type, data)
             if isinstance(content, Sighting):
                 self._sightings.setdefault(content._replace(
