@@ -9,6 +9,7 @@ of a module. The cache is in ``__pycache__``, by the hash of the source.
 
 from __future__ import annotations
 
+import builtins
 import contextlib
 import hashlib
 import marshal
@@ -37,4 +38,15 @@ def _compile_cached(path: str, source: bytes) -> CodeType:
     return code
 
 
+def _compile_packed(source, filename, *arguments, **options):
+    """Also cache the packed code of an audit, which is compiled from text."""
+    if isinstance(source, str) and "/nodenet/plugins/module_utils/" in str(filename) and options.get("dont_inherit"):
+        return _compile_cached(filename, source.encode())
+    # Without dont_inherit, the code would get the __future__ import of this file.
+    if len(arguments) < 3:
+        options.setdefault("dont_inherit", True)
+    return _builtin_compile(source, filename, *arguments, **options)
+
+
 zipimport._compile_source = _compile_cached
+_builtin_compile, builtins.compile = builtins.compile, _compile_packed
