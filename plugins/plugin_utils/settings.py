@@ -50,8 +50,9 @@ _NOT_EMPTY = ("cluster", "families", "node_name", "node_addresses", "allowed_ext
 _SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
                      "select": "nodenet_select"}
 #: The variables for its other options.
-_SNAPSHOT_VARIABLES = {"floating_ips": "calico_nat_floating_ip_enabled", **{option: f"nodenet_{option}" for option in (
-    "allow_empty", "max_service_loss_percent", "service_cidrs", "node_networks", "overlaps")}}
+_SNAPSHOT_VARIABLES = {"floating_ips": "calico_nat_floating_ip_enabled", "allow_empty": "nodenet_allow_empty",
+                       "max_service_loss_percent": "nodenet_max_service_loss_percent", "overlaps": "nodenet_overlaps",
+                       "service_cidrs": "nodenet_service_cidrs", "node_networks": "nodenet_node_networks"}
 #: The lists and dictionaries to which the playbooks apply the filter ``default``.
 _NESTED = (*_SOURCE_VARIABLES.values(), "nodenet_refuse", "nodenet_ignore", "nodenet_fail_on", "nodenet_reports",
            "nodenet_serial", "nodenet_hosts", "follow_conntrack_timeouts")

@@ -50,7 +50,7 @@ class Birds:
     def wait(self, **counts):
         """Wait until hosts have learned so many routes."""
         wait_until(lambda: all(self.cluster.hosts[host].ip("route", "show", "proto", "bird").count(" via ") == count
-                             for host, count in counts.items()), "the routes of BGP")
+                               for host, count in counts.items()), "the routes of BGP")
 
 
 def test_a_dead_bird_is_the_fault_of_its_own_node(start_cluster):

@@ -94,7 +94,7 @@ unpack_node_packages() {
     chown _apt "$download" 2>/dev/null || true
     # shellcheck disable=SC2086  # several words
     (cd "$download" && { apt-get download -q $packages || { apt-get update -q && apt-get download -q $packages; }; })
-    rm -rf "$VENV/$what"
+    rm -rf "${VENV:?}/$what"
     for file in "$download"/*.deb; do dpkg-deb --extract "$file" "$VENV/$what"; done
     if [ "$what" = slow ]; then
         # its libraries

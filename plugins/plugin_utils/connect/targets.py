@@ -120,7 +120,8 @@ def _plain_services(cluster: Cluster, own: OwnAddresses, family: str) -> Iterato
             continue
         servers = [(endpoint.node_name, _connection(endpoint, TCP))
                    for endpoint in usable_endpoints(cluster.endpoints[family].get(port.key, ()))]
-        if servers and all(own.is_pod(server.address) and server.port not in SENSITIVE_PORTS for _, server in servers):
+        if servers and all(own.is_pod(server.address) and server.port not in SENSITIVE_PORTS
+                           for _node, server in servers):
             yield Route("", family, "", [Connection("", port.cluster_ip, port.port)], servers[:_MOST_DNS_PODS])
             if port.is_cluster_dns:
                 return

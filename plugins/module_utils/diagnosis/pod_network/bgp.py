@@ -160,7 +160,7 @@ class BgpSessions:
             packets = Client(own, ANY).packets("tcp", neighbour[0], self._setup.port)
         else:
             packets = Client(neighbour, self._network.link_from_node(neighbour)).packets("tcp", own[0],
-                                                                                        self._setup.port)
+                                                                                         self._setup.port)
         exchanges = connect(view.rules, Branch(packets), is_outgoing)
         if any(exchange.works for exchange in exchanges):
             return None

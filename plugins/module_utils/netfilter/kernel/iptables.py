@@ -243,7 +243,7 @@ class Iptables:
     def _scopes(self, text: str) -> list[Scope]:
         """Return what an input of ``iptables-restore`` works on. The tool creates built-in chains that it misses."""
         return [Scope(NFT_FAMILIES[self.family], table, set(_changed_chains(lines)),
-                                 {*_targets(lines), *BUILT_IN}) for table, lines in _table_blocks(text)]
+                      {*_targets(lines), *BUILT_IN}) for table, lines in _table_blocks(text)]
 
     def _with_failed_lines(self, error: ToolError, text: str) -> ToolError:
         """Add the table and the lines that may have failed to an error."""
