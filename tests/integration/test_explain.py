@@ -106,7 +106,7 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
     ("node1", "iptables-nft -t nat -I PREROUTING -j DNAT --to 10.244.2.20", ("not an endpoint", "That agrees")),
     ("node1", "iptables-nft -N cali-fw-a; iptables-nft -A cali-fw-a -j DROP; iptables-nft -I FORWARD -j cali-fw-a",
      ("a network policy stops the request", "That agrees")),
-    ("node1", "iptables-nft -I FORWARD -m limit --limit 9/s -j DROP", ("It depends on: -m limit", "no reply")),
+    ("node1", "iptables-nft -I FORWARD -m limit --limit 9/s -j DROP", ("depending on `-m limit", "no reply")),
     ("node1", "ip route del 10.244.2.0/24", ("pods of node2 have only the default route", "no reply")),
     ("node2", "ip route del 10.244.1.0/24", ("pods of node1 have only the default route", "no reply")),
     ("node1", "ip route replace 10.244.2.0/24 via 192.0.2.254", ("does not lead to node2", "no reply")),

@@ -25,7 +25,7 @@ from support.probes import explain_with_packets, run_pursuit, run_request
 from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 from support.waiting import wait_until
 
-#: For each of four clusters. docs/performance.md has the figures for 50.
+#: For each of four clusters.
 ROUNDS = int(os.environ.get("NODENET_LOSS_ROUNDS", 5))
 #: Its UDP reply has nothing of the request.
 SERVER = """
