@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.messages import prin
 from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import WAITING
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import flush, show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.task_result import TaskResult
 
 DOCUMENTATION = r"""
 name: nodenet_console
@@ -33,6 +34,7 @@ description:
 
 _PLAYBOOKS = Path(__file__).resolve().parents[1]
 _INTERPRETER = "ANSIBLE_PYTHON_INTERPRETER"
+_HOSTS = "ansible_play_hosts_all"
 #: Seconds between two lines of progress, and between two equal ones.
 _INTERVAL, _REPETITION = 10, 60
 
@@ -66,7 +68,7 @@ class CallbackModule(CallbackBase):
             os.environ.pop(_INTERPRETER, None)
         # A play with batches names each of them.
         has_progress = is_ours and not play.serial
-        self._total = len(play.get_variable_manager()._inventory.get_hosts(play.hosts)) if has_progress else 0
+        self._total = len(play.get_variable_manager().get_vars(play)[_HOSTS]) if has_progress else 0
         if is_ours and not self._ticker.ident:
             self._ticker.start()
 
@@ -84,11 +86,12 @@ class CallbackModule(CallbackBase):
 
     def v2_runner_on_ok(self, result: Any, ignore_errors: bool = False) -> None:
         """Note that a task has ended on a host."""
-        self._failing.discard(result._host.get_name())
+        host, task, _content = TaskResult.of(result)
+        self._failing.discard(host)
         if not self._failing:
             vars(self._display).pop("_error", None)
         self._done += 1
-        if not result._task.run_once:
+        if not task.run_once:
             self._show_progress()
 
     v2_runner_on_failed = v2_runner_on_skipped = v2_runner_on_unreachable = v2_runner_on_ok

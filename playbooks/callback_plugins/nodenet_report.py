@@ -30,6 +30,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.outcomes impo
     Outcomes,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report import output
+from ansible_collections.metal.nodenet.plugins.plugin_utils.task_result import TaskResult
 
 DOCUMENTATION = r"""
 name: nodenet_report
@@ -75,10 +76,11 @@ class CallbackModule(CallbackBase):
 
     def v2_runner_on_ok(self, result: Any) -> None:
         """Keep the report of this task, or record what it has changed."""
-        if output.REPORT in result._result:
-            self._report, self._snapshot = result._result[output.REPORT], None
-        elif self._has_report and result._task.action == "nodenet_read_cluster":
-            self._snapshot = dict(result._result)
+        _host, task, content = TaskResult.of(result)
+        if output.REPORT in content:
+            self._report, self._snapshot = content[output.REPORT], None
+        elif self._has_report and task.action == "nodenet_read_cluster":
+            self._snapshot = dict(content)
         else:
             self._record(result)
 
@@ -141,16 +143,16 @@ class CallbackModule(CallbackBase):
         self._report, self._outcomes, self._notes = "", None, []
 
     def _record(self, result: Any, failure: str = "") -> None:
-        host, content = result._host.get_name(), result._result
-        if result._task.action == "nodenet_start" and content.get("hosts"):
-            self._report, self._outcomes = "", Outcomes(content["hosts"], bool(result._task.check_mode))
+        host, task, content = TaskResult.of(result)
+        if task.action == "nodenet_start" and content.get("hosts"):
+            self._report, self._outcomes = "", Outcomes(content["hosts"], bool(task.check_mode))
         if self._outcomes is None:
             return
-        if _is_step(result):
+        if _is_step(task):
             self._notes += content.get("notes", ())
-        if _is_step(result) and "outcome" in content:
+        if _is_step(task) and "outcome" in content:
             self._outcomes.host_ended(host, Outcome(*content["outcome"]))
-        elif not result._task.run_once or failure == UNREACHABLE:
+        elif not task.run_once or failure == UNREACHABLE:
             self._outcomes.task_ended(host, content, failure)
         elif failure:
             self._outcomes.run_stopped(content)
@@ -178,6 +180,6 @@ def _signals_ignored() -> Iterator[None]:
         yield
 
 
-def _is_step(result: Any) -> bool:
+def _is_step(task: Any) -> bool:
     """Return whether a task is one of ``playbooks/action_plugins``."""
-    return bool(result._task.action.startswith("nodenet_"))
+    return bool(task.action.startswith("nodenet_"))

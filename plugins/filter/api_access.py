@@ -5,9 +5,6 @@
 
 from __future__ import annotations
 
-import base64
-from collections.abc import Mapping
-from pathlib import Path
 from typing import Any
 
 from ansible.errors import AnsibleFilterError
@@ -28,6 +25,8 @@ def api_access(path: str, context: str = "", token: str = "") -> dict[str, str]:
     try:
         selected = read_context(path, context)
         user = {} if token else selected.user
+        ca = selected.content("certificate-authority")
+        certificate, key = ("", "") if token else map(selected.content, ("client-certificate", "client-key"))
         token = token or selected.token()
     except ClusterFileError as error:
         raise AnsibleFilterError(str(error)) from None
@@ -43,9 +42,7 @@ def api_access(path: str, context: str = "", token: str = "") -> dict[str, str]:
     access = {
         "server": without_credentials(str(cluster["server"])),
         "server_name": str(cluster.get("tls-server-name") or ""),
-        "ca": _content(file, cluster, "certificate-authority"),
-        "certificate": _content(file, user, "client-certificate"), "key": _content(file, user, "client-key"),
-        "token": token,
+        "ca": ca, "certificate": certificate, "key": key, "token": token,
     }
     if not access["ca"]:
         raise AnsibleFilterError(f"kubeconfig {file}: cluster {selected.cluster_name} has no certificate-authority")
@@ -53,21 +50,6 @@ def api_access(path: str, context: str = "", token: str = "") -> dict[str, str]:
         raise AnsibleFilterError(f"kubeconfig {file}: user {selected.user_name} has neither a token nor a client "
                                  "certificate. Nodes cannot run login programs: use a service account")
     return access
-
-
-def _content(kubeconfig: str, entry: Mapping[str, Any], field: str) -> str:
-    """Return the content of a file that is in the kubeconfig, or whose path is."""
-    data, path = entry.get(f"{field}-data"), entry.get(field)
-    try:
-        if data:
-            return base64.b64decode(data).decode()
-        return Path(path).read_text(encoding="utf-8") if path else ""
-    except OSError as error:
-        # The value can be a key instead of its path.
-        problem = f"the file in {field} cannot be read: {error.strerror}"
-    except (ValueError, TypeError):
-        problem = f"{field}-data is not a text in Base64" if data else f"{field} is not the path of a text file"
-    raise AnsibleFilterError(f"kubeconfig {kubeconfig}: {problem}")
 
 
 class FilterModule:

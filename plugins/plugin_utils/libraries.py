@@ -13,10 +13,14 @@ from ..module_utils.cluster.file import ClusterFileError
 
 
 @contextlib.contextmanager
-def controller_package() -> Iterator[None]:
-    """Wrap an import, and raise a ``ClusterFileError`` that says how to install the package if it is missing."""
+def controller_package(name: str = "") -> Iterator[None]:
+    """Wrap an import, and raise a ``ClusterFileError`` that says how to install the package if it is missing.
+
+    ``name``: what to install, if that is not the name of the module.
+    """
     try:
         yield
     except ImportError as error:
-        raise ClusterFileError(f"the Python package {error.name} is missing on the controller. Install it with: "
-                               f"{sys.executable} -m pip install {error.name}") from error
+        name = name or str(error.name)
+        raise ClusterFileError(f"the Python package {name} is missing on the controller. Install it with: "
+                               f"{sys.executable} -m pip install {name}") from error

@@ -16,7 +16,7 @@ import re
 import socket
 import threading
 import time
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from itertools import count
 
 import pytest
@@ -24,7 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster import listi
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit import recorder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import REQUESTS, UNANSWERED
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import UNANSWERED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.history import History
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
@@ -181,20 +181,18 @@ def test_a_watch_that_drips_ends_and_the_recorder_can_try_again():
 
 def test_the_recorder_tells_all_readers_that_a_confirmation_is_overdue(tmp_path, monkeypatch):
     monkeypatch.setattr(recorder, "PATIENCE", 0)
-    log = tmp_path / "log"
-    log.touch()
-    (tmp_path / f"log{REQUESTS}").write_text("?")
-    history, problems = History(listing.RESOURCES["Node"], "", {}, [], dict, print), []
+    (tmp_path / "log").write_text('["", 0, []]\n')
+    history = History(listing.RESOURCES["Node"], "", {}, [], dict, print)
+    monkeypatch.setattr(recorder.ChangeRecorder, "_record", lambda self: self._answer_readers([history]))
 
-    def write(entry):
-        problems.append(entry.value)
-        if entry.value:
-            history.confirmed = time.monotonic()
-        elif UNANSWERED in problems:
-            log.unlink()
+    def last_problem():
+        return json.loads((tmp_path / "log").read_text().splitlines()[-1])[-1]
 
-    recorder._answer_readers({"log": str(log), "ansible": os.getpid()}, [history], write)
-    assert problems[-2:] == [UNANSWERED, ""]
+    with closing(recorder.ChangeRecorder({"log": str(tmp_path / "log")})) as recording:
+        recording.confirm()
+        assert wait_until(last_problem, "it is overdue") == f"{UNANSWERED} (log: {tmp_path}.nodenet.log)"
+        history.confirmed = time.monotonic()
+        wait_until(lambda: not last_problem(), "the log is confirmed")
 
 
 def test_a_command_whose_stream_has_only_pings_ends():
@@ -243,4 +241,14 @@ def test_a_credential_plugin_that_hangs_is_ended_with_its_children(tmp_path):
         os.set_blocking(pipe, True)
         # This returns when no process has the pipe open any more.
         assert output.read() == b"started\n"
+    assert requests == []
+
+
+@pytest.mark.parametrize(("script", "message"), [
+    ("echo 'your session has ended' >&2; exit 3", "sh has failed with exit code 3. .* your session has ended"),
+    ("echo secret", "sh has printed no ExecCredential"), ("echo '{\"status\": {}}'", "no ExecCredential")])
+def test_a_credential_plugin_that_fails_is_named_and_no_request_is_anonymous(script, message):
+    with server(silence, timeout=60) as (api, requests), pytest.raises(ClusterFileError, match=message) as caught:
+        read_nodes(kubeconfig(api, script))
+    assert "secret" not in str(caught.value)
     assert requests == []

@@ -17,6 +17,7 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from ansible_collections.metal.nodenet.plugins.modules import cluster_snapshot
+from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster import api_options
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
 from support.builders import endpoint_slice, service
 from support.certificates import Authority
@@ -313,3 +314,32 @@ def test_a_read_does_not_use_the_credentials_of_an_earlier_one(server: ClusterAp
     read_api(**options(server, host=None, api_key=None, kubeconfig=str(tmp_path / "config")))
     with pytest.raises(ClusterFileError, match="401"):
         read_api(**options(server, api_key="another token"))
+
+
+def test_host_wins_over_a_kubeconfig_with_a_token(server: ClusterApi) -> None:
+    with api_server(lists()) as other:
+        assert names(read_with(server, host=server.host, kubeconfig=kubeconfig(other)), "Node") == ["node-1"]
+        assert not other.requests
+
+
+def test_an_auth_provider_gives_its_token(server: ClusterApi) -> None:
+    token = "e30." + base64.urlsafe_b64encode(b'{"exp": 4000000000  }').decode() + ".c2ln"
+    config = kubeconfig(server)
+    config["users"][0]["user"] = {"auth-provider": {"name": "oidc", "config": {"id-token": token}}}
+    with pytest.raises(ClusterFileError, match="401"):
+        read_with(server, kubeconfig=config)
+    assert server.request_headers["Authorization"] == f"Bearer {token}"
+
+
+def test_without_a_kubeconfig_a_pod_uses_its_service_account(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    ca = Authority(tmp_path, "ca")
+    (tmp_path / "ca.crt").symlink_to(ca.path)
+    monkeypatch.setattr(api_options, "_SERVICE_ACCOUNT", str(tmp_path))
+    with api_server(lists(), tls(ca.issue("server"), ca.path)) as server:
+        monkeypatch.setenv("KUBECONFIG", str(tmp_path / "none"))
+        monkeypatch.setenv("KUBERNETES_SERVICE_HOST", "127.0.0.1")
+        monkeypatch.setenv("KUBERNETES_SERVICE_PORT", server.host.rpartition(":")[2])
+        with pytest.raises(ClusterFileError, match="none does not exist. Set kubeconfig"):
+            read_with(server)
+        (tmp_path / "token").write_text(TOKEN)
+        assert names(read_with(server), "Node") == ["node-1"]

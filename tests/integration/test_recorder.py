@@ -160,10 +160,9 @@ def write_log(path, *entries):
     return str(path)
 
 
-def test_a_log_that_nobody_confirms_is_not_complete(tmp_path, monkeypatch):
-    monkeypatch.setattr(change_log, "PATIENCE", 0)
+def test_a_log_that_nobody_confirms_is_not_complete(tmp_path):
     log = ChangeLog(write_log(tmp_path / "log", LogEntry(5, "Service", WATCH)))
-    assert "has not answered" in log.wait_for(1)
+    assert log.wait_for(1) == f"the background process on the controller has ended (log: {tmp_path}.nodenet.log)"
 
 
 def test_old_changes_that_were_superseded_are_left_out(tmp_path):

@@ -53,7 +53,7 @@ def test_only_a_frozen_kube_proxy_differs(lab, rate, services):
     for node in NODES:
         assert lab.nodes[node].run("find", "/var/lib/nodenet", "/run/nodenet", "/tmp", "/home/admin/.ansible",
                                    "-type", "f").stdout == ""
-    wait_until(lambda: lab.ctl.run("pgrep", "-f", "audit.recorder").returncode == 1, "the recorder has ended")
+    wait_until(lambda: lab.ctl.run("pgrep", "-f", "background.server").returncode == 1, "the recorder has ended")
 
 
 def test_without_the_right_to_watch_services_that_keep_changing_are_named(lab):

@@ -270,7 +270,7 @@ def test_a_run_deletes_only_its_own_pods_also_after_a_failure_and_ctrl_c(bare):
 
 def test_the_deadline_removes_what_a_lost_controller_leaves(bare):
     pid = start_long_audit(bare, "lost", "-e", "nodenet_pod_deadline=40")
-    keeper = bare.exec("ctl", "pgrep", "--newest", "--full", "pod_access.keeper").strip()
+    keeper = bare.exec("ctl", "pgrep", "--newest", "--full", "background.server").strip()
     bare.exec("ctl", "kill", "-KILL", keeper, pid)
     assert len(own_objects(bare)) == 3
     wait_until(lambda: not own_objects(bare), "the cluster has deleted the pods and their Job")

@@ -5,9 +5,11 @@
 
 from __future__ import annotations
 
+import math
 import select
 import socket
 import threading
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 
@@ -18,7 +20,9 @@ class Balancer:
     def __init__(self, connect: Callable[[], socket.socket]) -> None:
         #: While this is set, all connections are closed.
         self.down = False
-        self.connections = 0
+        #: A connection is cut after so many seconds without data.
+        self.idle_limit = math.inf
+        self.connections = self.cuts = 0
         self._connect = connect
         self._last_hanging = 0
 
@@ -36,9 +40,13 @@ class Balancer:
 
     def _forward(self, client: socket.socket, number: int) -> None:
         with suppress(OSError), client, self._connect() as server:
+            used_at = time.monotonic()
             while not self.down:
+                if time.monotonic() > used_at + self.idle_limit:
+                    self.cuts += 1
+                    return
                 for source in select.select([client, server], [], [], 0.5)[0]:
-                    data = source.recv(1 << 16)
+                    data, used_at = source.recv(1 << 16), time.monotonic()
                     if not data:
                         return
                     if number > self._last_hanging:

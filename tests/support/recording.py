@@ -12,6 +12,7 @@ from contextlib import contextmanager
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.recorder import start_recorder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.background.client import SOCKET
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import Snapshot
@@ -31,7 +32,7 @@ def recording(folder, kinds=("Service", "EndpointSlice"), **connection):
         yield log
     finally:
         # This ends the recorder.
-        os.unlink(path)
+        os.unlink(folder / SOCKET)
 
 
 def confirmed_changes(log):

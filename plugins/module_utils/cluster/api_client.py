@@ -21,6 +21,8 @@ from urllib.parse import urlencode, urlsplit
 
 #: Seconds to wait for a connection, and for its TLS handshake.
 _TIMEOUT = 5.0
+#: A balancer or firewall that tracks flows forgets a quiet watch without such packets.
+_KEEPALIVE_SECONDS = 10
 #: A longer ``Retry-After`` is cut to so many seconds.
 _MAX_RETRY_AFTER = 300.0
 _MAX_MESSAGE_BYTES = 10_000
@@ -57,6 +59,10 @@ class ApiError(Exception):
         return self.status in (0, 429, 502, 503)
 
 
+class ConnectionCut(ApiError):
+    """The other end has closed the connection in the middle of a response."""
+
+
 class _Request(NamedTuple):
     path: str
     query: Mapping[str, str]
@@ -85,7 +91,8 @@ class ApiClient:
                 while part := response.read1(_READ_BYTES):
                     yield part
             except (OSError, HTTPException) as error:
-                raise ApiError(0, str(error) or type(error).__name__) from None
+                kind = ApiError if isinstance(error, socket.timeout) else ConnectionCut
+                raise kind(0, str(error) or type(error).__name__) from None
 
     def post(self, path: str, value: object, timeout: float) -> HTTPResponse:
         """Return the response to a request with a JSON body, which may be sent twice. Raises :class:`ApiError`."""
@@ -182,6 +189,9 @@ class _Connection(HTTPSConnection):
     def connect(self) -> None:
         """Connect, and verify the server."""
         HTTPConnection.connect(self)
+        self.sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
+        for option in (socket.TCP_KEEPIDLE, socket.TCP_KEEPINTVL):
+            self.sock.setsockopt(socket.IPPROTO_TCP, option, _KEEPALIVE_SECONDS)
         self.sock = self._tls.wrap_socket(self.sock, server_hostname=self._server_name)
 
     def exchange(self, request: _Request, headers: Mapping[str, str]) -> HTTPResponse:

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, Protocol
 
 from ..messages import short_repr
-from .api_client import ApiError
+from .api_client import ApiError, ConnectionCut
 from .calico_groups import CalicoGroups
 from .listing import Listing, Pager, Resource, Transport, metadata_of
 
@@ -139,7 +139,8 @@ class Watcher:
         if not (isinstance(error, ApiError) and error.is_unavailable):
             # Lists also keep the objects nearly current while a server refuses all watches.
             self.version = ""
-        if isinstance(error, _Expired) and not was_failing:
+        # Balancers cut quiet watches, and no change is lost by that. The short watch that follows must succeed.
+        if isinstance(error, (_Expired, ConnectionCut)) and not was_failing:
             return random.uniform(0, _FIRST_DELAY)
         self._receiver.failed(str(error) or type(error).__name__)
         if isinstance(error, ListRefused):

@@ -12,17 +12,22 @@ from __future__ import annotations
 
 import json
 import math
+import os
 import time
 
 from ...module_utils.audit.changes import LogEntry, entries_from_json
+from ..background.client import BackgroundError, Remote
 
 #: An entry without a key: all changes before its time are in the log.
 CONFIRMED = "confirmed"
-#: A reader asks for a confirmation by adding a byte to the file with this suffix.
-REQUESTS = ".requests"
 #: Seconds to wait for the recorder.
 PATIENCE = 30
 UNANSWERED = f"the API server has not answered for {PATIENCE} seconds"
+
+
+def recorder_of(path: str) -> Remote:
+    """Return the recorder that writes a log."""
+    return Remote(*os.path.split(path))
 
 
 class ChangeLog:
@@ -54,17 +59,23 @@ class ChangeLog:
         """
         time.sleep(max(0, moment - time.monotonic()))
         self.refresh()
-        if self._confirmed.time < moment:
-            with open(self._path + REQUESTS, "ab") as file:
-                file.write(b"?")
+        problem = self._ask() if self._confirmed.time < moment else ""
         deadline = time.monotonic() + PATIENCE
         while self._confirmed.time < moment:
-            if self._confirmed.value:
-                return str(self._confirmed.value)
+            if self._confirmed.value or problem:
+                return str(self._confirmed.value or problem)
             if time.monotonic() > deadline:
-                return UNANSWERED
+                return self._ask() or UNANSWERED
             time.sleep(0.05)
             self.refresh()
+        return ""
+
+    def _ask(self) -> str:
+        """Request a confirmation. Return why that is impossible, if it is."""
+        try:
+            recorder_of(self._path).call(PATIENCE, "confirm")
+        except BackgroundError as error:
+            return str(error)
         return ""
 
     def _add(self, lines: list[bytes]) -> None:

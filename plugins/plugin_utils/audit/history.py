@@ -13,6 +13,7 @@ reads the current version with a list, which no cache may answer from old data. 
 
 from __future__ import annotations
 
+import logging
 import math
 import threading
 import time
@@ -139,6 +140,8 @@ class History:
 
     def failed(self, message: str) -> None:
         """Take the error of an attempt."""
+        if message not in ("", self._error):
+            logging.warning("%s: %s", self._resource.kind, message)
         self._error = message
 
     def _change(self, how: str, key: Key, version: str | None, value: Any) -> None:

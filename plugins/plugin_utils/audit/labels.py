@@ -15,10 +15,11 @@ from ...module_utils.audit.audit import CHANGES_UNKNOWN
 from ...module_utils.cluster.workloads import Workloads
 from ...module_utils.commands.node_audit import AuditRequest
 from ...module_utils.diagnosis.checks.policy_sets import SET_LACKS_POD
+from ..background.client import BackgroundError
 from ..workloads.store import stored_versions
 from ..workloads.versions import without_changed
 from .busy import Outcome
-from .questions import ask_versions
+from .change_log import PATIENCE, recorder_of
 
 _MOST_REPETITIONS = 4
 
@@ -35,7 +36,10 @@ def audit_with_labels(request: AuditRequest, audit: Callable[[AuditRequest], Out
         if result is None or request.workloads is None:
             break
         workloads = Workloads(*request.workloads)
-        versions, problem = ask_versions(log, workloads)
+        try:
+            versions, problem = recorder_of(log).call(PATIENCE, "workload_versions", workloads.node, workloads.kinds)
+        except BackgroundError as error:
+            versions, problem = {}, str(error)
         if problem:
             _add_doubt(result, problem)
             break

@@ -5,9 +5,10 @@
 
 from __future__ import annotations
 
+import base64
 import os
-import re
 from collections.abc import Iterator, Mapping
+from pathlib import Path
 from typing import Any, NamedTuple
 
 import yaml
@@ -17,10 +18,6 @@ from ...module_utils.files.content import InputError, read_text
 from ...module_utils.messages import one_line, short_repr
 
 _PATHS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
-_CREDENTIALS = ("token", "api_key", "password", "client-key-data", "id-token", "refresh-token", "client-secret")
-#: Options of kubernetes.core that replace a kubeconfig, together with ``host``.
-_COMPLETE = (("api_key",), ("username", "password"), ("client_cert", "client_key"))
-_OTHER_NAMES = {"client_cert": "cert_file", "client_key": "key_file"}
 
 
 class KubeContext(NamedTuple):
@@ -41,7 +38,22 @@ class KubeContext(NamedTuple):
         except InputError as error:
             if not token:
                 raise ClusterFileError(f"kubeconfig {self.title}: the file in tokenFile {error}") from None
-        return _checked_token(token, f"kubeconfig {self.title}: the token of user {one_line(self.user_name)}")
+        return checked_token(token, f"kubeconfig {self.title}: the token of user {one_line(self.user_name)}")
+
+    def content(self, field: str) -> str:
+        """Return a certificate or key, from the kubeconfig or its own file. Raises ``ClusterFileError``."""
+        entry = self.cluster if field == "certificate-authority" else self.user
+        data, path = entry.get(f"{field}-data"), entry.get(field)
+        try:
+            if data:
+                return base64.b64decode(data).decode()
+            return Path(path).read_text(encoding="utf-8") if path else ""
+        except OSError as error:
+            # The value can be a key instead of its path.
+            problem = f"the file in {field} cannot be read: {error.strerror}"
+        except (ValueError, TypeError):
+            problem = f"{field}-data is not a text in Base64" if data else f"{field} is not the path of a text file"
+        raise ClusterFileError(f"kubeconfig {self.title}: {problem}")
 
     def options(self) -> dict[str, Any]:
         """Return the options of kubernetes.core. Its client merges files in another way, and ignores some fields."""
@@ -89,34 +101,8 @@ def read_context(source: str | Mapping[str, Any], name: str = "") -> KubeContext
     return KubeContext(title, cluster, entries["cluster", cluster], user, entries.get(("user", user), {}))
 
 
-def connection_options(given: Mapping[str, Any]) -> dict[str, Any]:
-    """Return options of kubernetes.core with the kubeconfig resolved. Raises ``ClusterFileError``."""
-    def value(name: str) -> Any:
-        return given.get(name) or os.environ.get(f"K8S_AUTH_{name.upper()}") or os.environ.get(
-            f"K8S_AUTH_{_OTHER_NAMES.get(name, name).upper()}")
-
-    options = {name: one for name, one in given.items() if one is not None}
-    if value("api_key"):
-        options["api_key"] = _checked_token(value("api_key"), "api_key")
-    source = value("kubeconfig") or os.environ.get("KUBECONFIG") or "~/.kube/config"
-    # Without any file, the client uses the service account of its pod.
-    if (value("host") and any(all(map(value, names)) for names in _COMPLETE)) or not (
-            value("kubeconfig") or any(map(os.path.exists, split_paths(source)))):
-        return options
-    found = read_context(source, value("context") or "").options()
-    return {**options, **{name: one for name, one in found.items()
-                          if name in ("kubeconfig", "context") or not value(name)}}
-
-
-def hide_credentials(text: str, options: Any) -> str:
-    """Return the message of a library without the credentials in URLs and in a result of ``connection_options``."""
-    if isinstance(options, (dict, list)):
-        for key, value in options.items() if isinstance(options, dict) else enumerate(options):
-            text = text.replace(str(value), "***") if key in _CREDENTIALS and value else hide_credentials(text, value)
-    return re.sub(r"(?<=://)[^\s/]*@", "", text)
-
-
-def _checked_token(token: object, subject: str) -> str:
+def checked_token(token: object, subject: str) -> str:
+    """Return a token that fits into a header. Raises ``ClusterFileError``."""
     text = str(token).strip()
     if not (text.isascii() and text.isprintable()):
         raise ClusterFileError(f"{subject} contains a line break or another character that HTTP does not allow")

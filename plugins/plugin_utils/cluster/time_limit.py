@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Limits how long the controller waits for the API.
 
-A timeout on a socket is not enough. It begins anew with each byte and each retry, and covers neither name resolution
-nor a credential plugin. So each request runs in a thread of its own, and the caller stops waiting for it.
+A timeout on a socket is not enough. It begins anew with each byte and each retry, and does not cover name
+resolution. So each request runs in a thread of its own, and the caller stops waiting for it.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ _Result = TypeVar("_Result")
 
 
 class NoAnswer(ApiError):
-    """A time limit has ended a request."""
+    """A time limit has ended a request, or the login before it has failed."""
 
     def __init__(self, message: str) -> None:
         super().__init__(0, message)

@@ -1,42 +1,42 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Requests to a Kubernetes API server, for the controller: with the package kubernetes, and any kubeconfig."""
+"""Requests to a Kubernetes API server, for the controller: with time limits, retries and any kubeconfig."""
 
 from __future__ import annotations
 
 import json
 import math
 import ssl
-import tempfile
 import time
-from base64 import b64decode
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import closing, contextmanager, suppress
 from functools import partial
-from ipaddress import ip_address
 from typing import Any
-from urllib.parse import unquote, urlencode, urlsplit
+from urllib.parse import urlencode
 
 from ...module_utils.cluster.api_client import ApiError, without_credentials
 from ...module_utils.cluster.file import ClusterFileError
-from .credential_plugin import plugin_of, with_time_limit
-from .kubeconfig import connection_options, hide_credentials
-from .time_limit import NoAnswer, TimeLimit, Work, call_within, current_work
+from ..libraries import controller_package
+from .api_options import ApiOptions
+from .connector import Connector
+from .login import Credentials, Login
+from .time_limit import NoAnswer, TimeLimit, Work, current_work
 
 #: How often to repeat a request that the server refuses with the header ``Retry-After``, as kubectl does.
 _REFUSALS = 10
 _RETRY_SECONDS = 1
 #: How often to repeat a request whose connection fails.
 _RETRIES = 3
-#: Options of ``cluster_snapshot`` that are not for the connection.
-_READ_OPTIONS = ("kinds", "page_size", "timeout", "total_timeout")
+#: A connection is not used again after so many seconds. A balancer may have forgotten it without telling either end.
+_IDLE_SECONDS = 10
 #: A list makes progress with each so many bytes. A server that sends single bytes does not keep a request alive.
 _PROGRESS_BYTES = 1 << 14
 #: An attempt to connect gets this part of the timeout, but at least so many seconds.
 _CONNECTS, _CONNECT_SECONDS = 4, 5
-#: A socket or a credential plugin is given up so many seconds after its caller has stopped waiting.
+#: A socket is given up so many seconds after its caller has stopped waiting.
 _GRACE = 1
+_MAX_ERROR_BYTES = 1 << 16
 
 
 class AlreadyExists(ApiError):
@@ -49,10 +49,15 @@ class KubeTransport:
     No request lasts longer than its ``TimeLimit`` allows, with all its retries.
     """
 
-    def __init__(self, client: Any, options: Mapping[str, Any], limit: TimeLimit, gives_up: bool) -> None:
-        self.server = without_credentials(str(client.configuration.host))
+    def __init__(self, connector: Connector, login: Login, limit: TimeLimit, caller_retries: bool) -> None:
+        self.server = connector.server
         self.limit = limit
-        self._client, self._options, self._gives_up = client, options, gives_up
+        self._connector, self._login, self._gives_up = connector, login, not caller_retries
+        self._retries = _retry_policy(0 if caller_retries else _RETRIES, limit.timeout)
+        #: The pool of urllib3, the credentials with which it was made, and when its last request began.
+        self._pool: Any = None
+        self._credentials: Credentials | None = None
+        self._used_at = -math.inf
         #: Seconds that the last list has waited for its response, or in vain.
         self._last_wait = 0.0
         self._list_ends_at = math.inf
@@ -84,7 +89,7 @@ class KubeTransport:
         """Return the response to a request that is harmless if it arrives twice. Raises :class:`ApiError`."""
         started = time.monotonic()
         try:
-            [response] = self._within(path, lambda: [self._send(method, path, body, query or {})], self.limit.timeout,
+            [response] = self._within(path, partial(self._send, method, path, body, query or {}), self.limit.timeout,
                                       started + self.limit.total)
         except NoAnswer as error:
             self._give_up(error, started)
@@ -94,7 +99,7 @@ class KubeTransport:
     def websocket(self, path: str, query: Sequence[tuple[str, str]], protocol: str) -> Any:
         """Return an open WebSocket, with the credentials and the proxy of other requests. Raises :class:`ApiError`."""
         try:
-            [stream] = self._within(path, lambda: [self._websocket(path, query, protocol)], self.limit.timeout)
+            [stream] = self._within(path, partial(self._websocket, path, query, protocol), self.limit.timeout)
         except NoAnswer:
             # One kubelet may hang. Only if the API server does, the other nodes need not be tried.
             with suppress(ApiError):
@@ -104,17 +109,35 @@ class KubeTransport:
 
     def close(self) -> None:
         """Close the connection. The next request opens a new one."""
-        self._client.client.rest_client.pool_manager.clear()
+        if self._pool:
+            self._pool.clear()
 
     def use_next_server(self) -> None:
         """Close the connection. There is only one address, but a balancer may select another server."""
         self.close()
 
-    def _within(self, path: str, produce: Callable[[], Iterable[Any]], seconds: float,
+    def _within(self, path: str, produce: Callable[[Credentials], Iterable[Any]], seconds: float,
                 ends_at: float = math.inf) -> Iterator[Any]:
-        """Yield what a request produces. Raises :class:`NoAnswer` after ``seconds`` without progress."""
+        """Yield what a request produces. If the server refuses the credentials, try it once with new ones."""
         if self.limit.reason:
             raise NoAnswer(f"not requested after an earlier failure: {self.limit.reason}")
+        try:
+            credentials = self._login.credentials()
+            try:
+                yield from self._in_thread(path, partial(produce, credentials), seconds, ends_at)
+            except ApiError as error:
+                if error.status != 401:
+                    raise
+                renewed = self._login.credentials(refused=credentials)
+                if renewed == credentials:
+                    raise
+                yield from self._in_thread(path, partial(produce, renewed), seconds, ends_at)
+        except ClusterFileError as error:
+            raise NoAnswer(str(error).removeprefix("api: ")) from None
+
+    def _in_thread(self, path: str, produce: Callable[[], Iterable[Any]], seconds: float,
+                   ends_at: float) -> Iterator[Any]:
+        """Raises :class:`NoAnswer` after ``seconds`` without progress."""
         ends_at = min(ends_at, self.limit.ends_at)
         try:
             yield from Work(produce, seconds, ends_at).values()
@@ -123,9 +146,8 @@ class KubeTransport:
             if time.monotonic() >= ends_at:
                 raise NoAnswer(f"{path}: the answer was not complete in time. Check the API server, or increase the "
                                f"option total_timeout ({self.limit.total:g} seconds)") from None
-            raise NoAnswer(f"{path}: no answer, or only single bytes, for {seconds:g} seconds. Check the API server"
-                           f"{', the credential plugin' if plugin_of(self._options) else ''} and the network, or "
-                           "increase the option timeout") from None
+            raise NoAnswer(f"{path}: no answer, or only single bytes, for {seconds:g} seconds. Check the API server "
+                           "and the network, or increase the option timeout") from None
 
     def _give_up(self, error: NoAnswer, started: float) -> None:
         """Spare later requests the same wait, unless the server has answered another thread meanwhile."""
@@ -134,19 +156,36 @@ class KubeTransport:
 
     # --- in the thread of a request ---
 
-    def _request(self, method: str, path: str, body: Any, query: Mapping[str, str], seconds: float) -> Any:
+    def _request(self, credentials: Credentials, method: str, target: str, body: Any, seconds: float) -> Any:
+        """Return a response whose body is not read yet. Raises :class:`ApiError` if it is a refusal."""
+        from urllib3 import Timeout
+
+        # Version 1 has this class only here.
+        from urllib3.response import HTTPHeaderDict  # type: ignore[attr-defined]
+
+        # An open connection would keep the old client certificate.
+        if credentials != self._credentials or time.monotonic() > self._used_at + _IDLE_SECONDS:
+            self.close()
+            self._pool, self._credentials = self._connector.pool(credentials), credentials
+        self._used_at = time.monotonic()
+        headers = HTTPHeaderDict([*self._connector.headers(credentials), ("Accept", "application/json"),
+                                  ("Content-Type", "application/json")])
         # Another attempt to connect can reach another server behind a balancer, so leave time for some.
-        timeouts = (max(seconds / _CONNECTS, min(seconds, _CONNECT_SECONDS)) + _GRACE, seconds + _GRACE)
-        return self._client.request(method, path, body=body, query_params=list(query.items()), serialize=False,
-                                    _request_timeout=timeouts)
+        timeout = Timeout(connect=max(seconds / _CONNECTS, min(seconds, _CONNECT_SECONDS)) + _GRACE,
+                          read=seconds + _GRACE)
+        response = self._pool.urlopen(method.upper(), self.server + target, headers=headers, timeout=timeout,
+                                      body=None if body is None else json.dumps(body).encode(),
+                                      retries=self._retries, preload_content=False)
+        if response.status >= 300:
+            with closing(response):
+                raise self._refusal(response.status, response.read(_MAX_ERROR_BYTES), str(response.reason))
+        return response
 
-    def _body(self, path: str, query: Mapping[str, str], seconds: float) -> Iterator[bytes]:
-        from kubernetes.dynamic.exceptions import DynamicApiError
-
+    def _body(self, path: str, query: Mapping[str, str], seconds: float, credentials: Credentials) -> Iterator[bytes]:
         started, response, is_watch, size = time.monotonic(), None, "watch" in query, 0
         try:
             try:
-                response = self._request("get", path, None, query, seconds)
+                response = self._request(credentials, "get", _target(path, query), None, seconds)
             finally:
                 if not is_watch and not _is_abandoned():
                     self._last_wait = time.monotonic() - started
@@ -162,129 +201,92 @@ class KubeTransport:
             if response is not None:
                 response.close()
             raise
-        except Exception as error:  # Errors of credentials, TLS and the network have no common class.
-            status = int(error.status or 0) if isinstance(error, DynamicApiError) else 0
-            if status:
-                message = f"{path}: {status} {_message(error)}"
-            elif response is None:
-                message = _connection_error(error)
-            else:
-                message = f"{path}: the response is incomplete: {error}"
-            raise ApiError(status, hide_credentials(message, self._options)) from None
+        except ApiError as error:
+            raise ApiError(error.status, f"{path}: {error}") from None
+        except Exception as error:  # Errors of TLS and the network have no common class.
+            if response is None:
+                raise self._no_connection(error) from None
+            raise ApiError(0, self._login.hide(f"{path}: the response is incomplete: {error}")) from None
 
-    def _send(self, method: str, path: str, body: Any, query: Mapping[str, str]) -> Any:
-        from kubernetes.dynamic.exceptions import DynamicApiError
-
+    def _send(self, method: str, path: str, body: Any, query: Mapping[str, str], credentials: Credentials) -> list[Any]:
         for attempt in range(_REFUSALS):
             try:
-                response = json.loads(self._request(method, path, body, query, self.limit.timeout).data)
+                response = self._request(credentials, method, _target(path, query), body, self.limit.timeout)
                 self.limit.answered_at = time.monotonic()
-                return response
-            except DynamicApiError as error:
-                status, message = int(error.status or 0), hide_credentials(_message(error), self._options)
-                if status == 409 and _field(error.body, "reason") == "AlreadyExists":
-                    raise AlreadyExists(status, message) from None
+                return [json.loads(response.data)]
+            except ApiError as error:
+                failure = error
                 # Requests that use the same quota at the same time get 409.
-                if status not in (409, 429, 503, 504):
+                if isinstance(error, AlreadyExists) or error.status not in (409, 429, 503, 504):
                     break
                 _note_progress(_RETRY_SECONDS)
-            except Exception as error:  # Errors of credentials, TLS and the network have no common class.
-                status, message = 0, hide_credentials(_connection_error(error), self._options)
+            except Exception as error:  # Errors of TLS and the network have no common class.
+                failure = self._no_connection(error)
                 if attempt:
                     break
             time.sleep(_RETRY_SECONDS)
             if _is_abandoned():
                 break
-        raise ApiError(status, f"{status} {message}" if status else message)
+        raise failure
 
-    def _websocket(self, path: str, query: Sequence[tuple[str, str]], protocol: str) -> Any:
-        from websocket import WebSocketBadStatusException, create_connection
+    def _websocket(self, path: str, query: Sequence[tuple[str, str]], protocol: str,
+                   credentials: Credentials) -> list[Any]:
+        with controller_package("websocket-client"):
+            from websocket import WebSocketBadStatusException, create_connection
 
-        client = self._client.client
-        url = f"ws{client.configuration.host.removeprefix('http').rstrip('/')}{path}?{urlencode(query)}"
+        seconds = self.limit.timeout + _GRACE
         try:
-            logins = client.configuration.auth_settings().values()
-            headers = [*client.default_headers.items(), *((login["key"], login["value"]) for login in logins)]
-            return create_connection(
-                url, self.limit.timeout + _GRACE,
-                header=[f"{name}: {value}" for name, value in headers if value],
-                subprotocols=[protocol], suppress_origin=True, redirect_limit=0,
-                sslopt=_tls_options(client.configuration), **_proxy_options(client))
+            # With a socket of its own, the library would also choose its own proxy.
+            return [create_connection(
+                f"ws{self.server.removeprefix('http')}{_target(path, query)}", seconds,
+                socket=self._connector.socket(credentials, seconds),
+                header=[f"{name}: {value}" for name, value in self._connector.headers(credentials)],
+                subprotocols=[protocol], suppress_origin=True, redirect_limit=0)]
         except WebSocketBadStatusException as error:
-            body = (getattr(error, "resp_body", None) or b"").decode(errors="replace")
-            status, message = error.status_code, f"{error.status_code} {_field(body, 'message') or body[:300]}"
-        except Exception as error:  # Errors of credentials, TLS and the network have no common class.
-            status, message = 0, _connection_error(error)
-        raise ApiError(status, hide_credentials(message, self._options))
+            body = getattr(error, "resp_body", None) or b""
+            raise self._refusal(error.status_code, body, body.decode(errors="replace")) from None
+        except Exception as error:  # Errors of TLS and the network have no common class.
+            raise self._no_connection(error) from None
+
+    def _refusal(self, status: int, body: bytes, default: str) -> ApiError:
+        kind = AlreadyExists if _field(body, "reason") == "AlreadyExists" else ApiError
+        return kind(status, f"{status} {self._login.hide(_field(body, 'message') or default)[:300]}")
+
+    def _no_connection(self, error: Exception) -> ApiError:
+        """Describe why there is no connection, and what to check."""
+        if isinstance(error, ClusterFileError):
+            return ApiError(0, str(error).removeprefix("api: "))
+        # urllib3 wraps an error of the module ssl twice.
+        for cause in (error, *getattr(getattr(error, "reason", None), "args", ())):
+            if isinstance(cause, ssl.SSLCertVerificationError):
+                return ApiError(0, f"the certificate of the server is not trusted: {cause.verify_message}. Check "
+                                   "ca_cert or the certificate authority in kubeconfig, and whether the server's "
+                                   "certificate has expired")
+        proxy = self._connector.proxy
+        through = f" through the proxy {without_credentials(proxy.geturl())}" if proxy else ""
+        return ApiError(0, self._login.hide(f"cannot connect to the server{through}: {error}. Check host, kubeconfig "
+                                            "and context, and the network"))
 
 
 @contextmanager
 def connected(api: Mapping[str, Any], limit: TimeLimit | None = None,
               caller_retries: bool = False) -> Iterator[Callable[[], KubeTransport]]:
-    """Yield a function that returns a new transport. Raises ``ClusterFileError``.
+    """Log in, and yield a function that returns a new transport. Raises ``ClusterFileError``, without credentials.
 
     ``api``: the option of ``cluster_snapshot``. ``limit``: by default, one for a process.
     ``caller_retries``: a request without a response is not repeated here, and does not keep later ones from being sent.
-
-    Afterwards, delete the temporary files of the Kubernetes client, which can contain keys from a kubeconfig.
-    The client itself deletes them only when the process ends, and not in Ansible's worker processes.
     """
-    options = connection_options({name: value for name, value in api.items() if name not in _READ_OPTIONS})
-    limit, before = limit or TimeLimit(api, is_for_process=True), tempfile.tempdir
-    with tempfile.TemporaryDirectory(prefix="nodenet-") as folder:
-        tempfile.tempdir = folder
-        try:
-            yield _transports(options, limit, caller_retries)
-        except ClusterFileError as error:
-            raise ClusterFileError(hide_credentials(str(error), options)) from None
-        finally:
-            tempfile.tempdir = before
-
-
-def _transports(options: Mapping[str, Any], limit: TimeLimit, caller_retries: bool) -> Callable[[], KubeTransport]:
+    options, limit = ApiOptions(api), limit or TimeLimit(api, is_for_process=True)
+    connector, login = Connector(options), Login(options, limit.timeout)
+    login.credentials()
     try:
-        # Its function get_api_client would also request the server's list of resources, without a time limit.
-        from ansible_collections.kubernetes.core.plugins.module_utils.k8s.client import (
-            _create_auth_spec,
-            _create_configuration,
-            _create_headers,
-            _set_header,
-        )
-        from kubernetes.client import ApiClient, Configuration
-        from kubernetes.dynamic import DynamicClient
-    except ImportError as error:
-        raise ClusterFileError("api: the controller needs the collection kubernetes.core and the Python package "
-                               f"kubernetes: {error}") from None
-    # The client keeps the credentials of an earlier kubeconfig, such as that of the inventory, as its defaults.
-    Configuration.set_default(None)
-    try:
-        settings = _create_auth_spec(**{**with_time_limit(options, limit.timeout + _GRACE),
-                                        **_proxy_login(options.get("proxy") or "")})
-        login = f"the credential plugin {plugin_of(options)}" if plugin_of(options) else "the login"
-        configuration = call_within(
-            limit.timeout, partial(_create_configuration, settings),
-            f"{login} has not finished within {limit.timeout:g} seconds. Log in first, for example with kubectl, or "
-            "increase the option timeout")
-        # Like kubectl, use a proxy for a server on this machine only if an option or the kubeconfig names it.
-        if not settings.get("proxy") and _is_loopback(urlsplit(configuration.host).hostname or ""):
-            configuration.proxy = None
-    except NoAnswer as error:
-        raise ClusterFileError(f"api: {error}") from None
-    except Exception as error:  # Errors of the configuration have no common class.
-        raise ClusterFileError(f"api: {_connection_error(error)}") from None
-    configuration.retries = _retry_policy(0 if caller_retries else _RETRIES, limit.timeout)
+        yield partial(KubeTransport, connector, login, limit, caller_retries)
+    except ClusterFileError as error:
+        raise ClusterFileError(login.hide(str(error))) from None
 
-    def new_transport() -> KubeTransport:
-        try:
-            client = ApiClient(configuration)
-        except Exception as error:  # For example, the URL of the proxy is invalid.
-            raise ClusterFileError(f"api: {_connection_error(error)}") from None
-        for name, value in _create_headers(**options).items():
-            _set_header(client, name, value)
-        return KubeTransport(DynamicClient(client, discoverer=lambda *_arguments: None), options, limit,
-                             gives_up=not caller_retries)
 
-    return new_transport
+def _target(path: str, query: Mapping[str, str] | Sequence[tuple[str, str]]) -> str:
+    return f"{path}?{urlencode(query)}" if query else path
 
 
 def _retry_policy(retries: int, max_wait: float) -> Any:
@@ -312,57 +314,9 @@ def _is_abandoned() -> bool:
     return work is not None and work.is_abandoned
 
 
-def _is_loopback(host: str) -> bool:
-    with suppress(ValueError):
-        return ip_address(host).is_loopback
-    return host == "localhost"
-
-
-def _proxy_login(url: str) -> dict[str, Any]:
-    """Return the option for the credentials in the URL of a proxy, which the client ignores there."""
-    login = urlsplit(url).netloc.rpartition("@")[0]
-    return {"proxy_headers": {"proxy_basic_auth": unquote(login)}} if login else {}
-
-
-def _tls_options(configuration: Any) -> dict[str, Any]:
-    """Return the TLS settings of the package kubernetes as options of the package websocket."""
-    options = {"ca_certs": configuration.ssl_ca_cert, "certfile": configuration.cert_file,
-               "keyfile": configuration.key_file, "server_hostname": configuration.tls_server_name}
-    return {**{name: value for name, value in options.items() if value},
-            **({} if configuration.verify_ssl else {"cert_reqs": ssl.CERT_NONE, "check_hostname": False})}
-
-
-def _proxy_options(client: Any) -> dict[str, Any]:
-    """Return the proxy that a client of the package kubernetes has chosen, as options of the package websocket."""
-    pool = client.rest_client.pool_manager
-    if not (getattr(pool, "proxy", None) or getattr(pool, "proxy_url", None)):
-        return {"http_no_proxy": ["*"]}
-    proxy = urlsplit(client.configuration.proxy)
-    login = (getattr(pool, "proxy_headers", None) or {}).get("proxy-authorization", "").removeprefix("Basic ")
-    # An empty list would be replaced by that of the environment.
-    return {"proxy_type": proxy.scheme, "http_proxy_host": proxy.hostname, "http_proxy_port": proxy.port or 80,
-            "http_proxy_auth": tuple(b64decode(login).decode().split(":", 1)) if login else None,
-            "http_no_proxy": ["invalid"]}
-
-
-def _connection_error(error: Exception) -> str:
-    """Describe why there is no connection, and what to check."""
-    # urllib3 wraps an error of the module ssl twice.
-    for cause in getattr(getattr(error, "reason", None), "args", ()):
-        if isinstance(cause, ssl.SSLCertVerificationError):
-            return (f"the certificate of the server is not trusted: {cause.verify_message}. Check ca_cert or the "
-                    "certificate authority in kubeconfig, and whether the server's certificate has expired")
-    return f"cannot connect to the server: {error}. Check host, kubeconfig and context, and the network"
-
-
-def _message(error: Any) -> str:
-    """Return the server's message in an exception of the client, whose own text has all headers."""
-    return _field(error.body, "message") or str(error.reason)[:300]
-
-
 def _field(body: Any, name: str) -> str:
     """Return a field of the Status in the body of a response; empty if there is none."""
     try:
-        return str(json.loads(body)[name])[:300]
+        return str(json.loads(body)[name])
     except (ValueError, KeyError, TypeError):
         return ""

@@ -26,7 +26,7 @@ def kill_commands() -> None:
     doomed = []
     for pid in children[os.getpid()]:
         with suppress(OSError):
-            # A child in another session serves all hosts, see background.py.
+            # A child in another session serves all hosts, see background/client.py.
             if os.getsid(pid) == os.getsid(0):
                 doomed.append(pid)
     while doomed:

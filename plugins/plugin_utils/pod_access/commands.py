@@ -10,8 +10,9 @@ connection plugin needs kubectl.
 from __future__ import annotations
 
 import json
-import threading
-from contextlib import ExitStack, closing, suppress
+import time
+from collections.abc import Iterator
+from contextlib import suppress
 from typing import Any
 
 from ...module_utils.cluster.api_client import ApiError
@@ -23,6 +24,8 @@ from .model import Output
 _PROTOCOL = "v4.channel.k8s.io"
 _STDIN, _STDOUT, _STDERR, _STATUS = b"\0", b"\1", b"\2", b"\3"
 _MESSAGE_BYTES = 1 << 15
+#: As often as kubectl.
+_PING_SECONDS = 5
 
 
 def run_command(transport: KubeTransport, pod_path: str, command: str, stdin: bytes, timeout: float) -> Output:
@@ -34,24 +37,37 @@ def run_command(transport: KubeTransport, pod_path: str, command: str, stdin: by
     query = [("container", CONTAINER), *(("command", word) for word in argv), ("stdout", "true"), ("stderr", "true"),
              ("stdin", "true" if stdin else "false")]
     received = {channel: bytearray() for channel in (_STDOUT, _STDERR, _STATUS)}
-    with closing(transport.websocket(f"{pod_path}/exec", query, _PROTOCOL)) as stream, ExitStack() as cleanup:
+    stream = transport.websocket(f"{pod_path}/exec", query, _PROTOCOL)
+    deadline = time.monotonic() + timeout
+    try:
         stream.settimeout(timeout)
-        # Each byte, also of a ping, starts the timeout of the socket anew.
-        timer = threading.Timer(timeout, stream.abort)
-        timer.daemon = True
-        timer.start()
-        cleanup.callback(timer.cancel)
         # A command may end before it has read its input. Its output tells why.
         with suppress(OSError, WebSocketException):
             for start in range(0, len(stdin), _MESSAGE_BYTES):
                 stream.send_binary(_STDIN + stdin[start:start + _MESSAGE_BYTES])
         # Only the status shows whether the output is complete.
         with suppress(OSError, WebSocketException):
-            while stream.connected:
-                message = stream.recv()
+            for message in _messages(stream, deadline):
                 if message[:1] in received:
                     received[message[:1]] += message[1:]
+    finally:
+        stream.shutdown()
     return Output(_exit_code(bytes(received[_STATUS])), bytes(received[_STDOUT]), bytes(received[_STDERR]))
+
+
+def _messages(stream: Any, deadline: float) -> Iterator[bytes]:
+    """Yield the messages until the stream ends. Pings keep a balancer from cutting it while the command is silent."""
+    from websocket import ABNF, WebSocketTimeoutException
+
+    while stream.connected and (rest := deadline - time.monotonic()) > 0:
+        stream.settimeout(min(rest, _PING_SECONDS))
+        try:
+            kind, message = stream.recv_data(control_frame=True)
+        except WebSocketTimeoutException:
+            stream.ping()
+            continue
+        if kind == ABNF.OPCODE_BINARY:
+            yield message
 
 
 def _exit_code(text: bytes) -> int:

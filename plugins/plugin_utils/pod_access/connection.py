@@ -21,7 +21,7 @@ from ansible.utils.display import Display
 from ...module_utils.messages import printable
 from ..node.time_limit import limit_connection
 from ..settings import Variables
-from .client import RUN, START, ask, start_keeper
+from .client import RUN, START, ask
 from .model import Output, PodError, Target
 from .variables import (
     ACCESS,
@@ -113,6 +113,4 @@ def _start(variables: Variables, targets: list[Target]) -> None:
 
 
 def _ask(variables: Variables, method: str, *arguments: Any) -> Any:
-    settings = settings_of(variables)
-    start_keeper(lambda: api_of(variables), settings)
-    return ask(method, settings.namespace, *arguments)
+    return ask(lambda: api_of(variables), settings_of(variables), method, *arguments)

@@ -1,83 +1,56 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A process on the controller that keeps the pods of a play, and runs the commands of its tasks in them.
-
-It logs in to the cluster once for all hosts. It also deletes the pods if Ansible ends without telling it.
-"""
+"""Keeps the pods of a play in the background process, with one login to the cluster for all hosts."""
 
 from __future__ import annotations
 
-import os
-import pickle
-import signal
-import socket
-import sys
+import logging
 import threading
-from contextlib import ExitStack, suppress
+from collections.abc import Mapping
+from contextlib import ExitStack
 from typing import Any
 
 from ...module_utils.cluster.file import ClusterFileError
 from ..cluster.transport import connected
-from .client import DELETE, RUN, Job
-from .model import PodError, Refusal
+from .model import PodError, Refusal, Settings
 from .pods import Pods
 
-#: Seconds between two checks whether Ansible still runs.
-_PAUSE = 0.2
 
+class Keeper:
+    """``api``: the option of ``cluster_snapshot``."""
 
-def _result(pods: Pods | Refusal, method: str, arguments: tuple[Any, ...]) -> Any:
-    if isinstance(pods, Refusal):
-        return [] if method == DELETE else pods
-    try:
-        if method == DELETE:
-            return pods.delete()
-        namespace, *others = arguments
-        if namespace != pods.manifests.settings.namespace:
-            return PodError(f"nodenet_pod_namespace: {namespace} differs from {pods.manifests.settings.namespace} of "
-                            "another host. Use one namespace for all hosts")
-        return pods.run(*others) if method == RUN else pods.start(*others)
-    except PodError as error:
-        return error
-    except Exception as error:  # The task must not wait for a thread that has ended.
-        return PodError(f"{type(error).__name__}: {error}")
+    def __init__(self, api: Mapping[str, Any], settings: Settings) -> None:
+        self._api, self._settings = api, settings
+        self._lock, self._cleanup = threading.Lock(), ExitStack()
+        self._pods: Pods | PodError | None = None
 
-
-def _answer(task: socket.socket, pods: Pods | Refusal, ended: threading.Event) -> None:
-    with suppress(OSError, EOFError), task, task.makefile("rb") as file:
-        method, arguments = pickle.load(file)
+    def ask(self, namespace: str, method: str, *arguments: Any) -> Any:
+        """Return the result of a method of ``Pods``, or its :class:`PodError`."""
+        if namespace != self._settings.namespace:
+            return PodError(f"nodenet_pod_namespace: {namespace} differs from {self._settings.namespace} of another "
+                            "host. Use one namespace for all hosts")
+        with self._lock:
+            pods = self._pods = self._pods or self._log_in()
+        if isinstance(pods, PodError):
+            return pods
         try:
-            task.sendall(pickle.dumps(_result(pods, method, arguments)))
-        finally:
-            if method == DELETE:
-                ended.set()
+            return getattr(pods, method)(*arguments)
+        except PodError as error:
+            return error
 
+    def close(self) -> list[str]:
+        """Delete the pods, and return the warnings of the play."""
+        with self._lock, self._cleanup:
+            pods, self._pods = self._pods, PodError("the play has ended")
+            warnings = pods.delete() if isinstance(pods, Pods) else []
+        # Ansible may be gone.
+        for warning in warnings:
+            logging.warning("%s", warning)
+        return warnings
 
-def _is_needed(job: Job) -> bool:
-    try:
-        os.kill(job.ansible_pid, 0)
-    except OSError:
-        return False
-    return os.path.exists(job.socket_path)
-
-
-def _main() -> None:
-    job: Job = pickle.load(sys.stdin.buffer)
-    ended = threading.Event()
-    signal.signal(signal.SIGTERM, lambda *_arguments: ended.set())
-    with ExitStack() as cleanup, socket.socket(fileno=job.listener) as listener:
-        pods: Pods | Refusal
+    def _log_in(self) -> Pods | Refusal:
         try:
-            pods = Pods(cleanup.enter_context(connected(job.api)), job.settings)
-            cleanup.callback(pods.delete)
+            return Pods(self._cleanup.enter_context(connected(self._api)), self._settings)
         except ClusterFileError as error:
-            pods = Refusal(str(error))
-        listener.settimeout(_PAUSE)
-        while _is_needed(job) and not ended.is_set():
-            with suppress(TimeoutError):
-                threading.Thread(target=_answer, args=(listener.accept()[0], pods, ended), daemon=True).start()
-
-
-if __name__ == "__main__":
-    _main()
+            return Refusal(str(error))
