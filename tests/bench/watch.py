@@ -69,7 +69,7 @@ def main(hosts=100):
                             kube_nat_detect_local={"cidrs": ["10.244.0.0/16"]})
             verify(cluster, f"{hosts} healthy hosts")
             cluster.run("outside", "nft 'add table bridge lan; add chain bridge lan c { type filter hook forward "
-                                   "priority 0; }; add rule bridge lan c iifname eth0-3 ether type ip drop'")
+                                   "priority -200; }; add rule bridge lan c iifname eth0-3 ether type ip drop'")
             verify(cluster, "node3 cut off")
 
 

@@ -75,7 +75,7 @@ def cluster(tmp_path):
 
 def filter_on_switch(cluster, rule):
     cluster.hosts["outside"].exec("nft", "-f", "-", text=(
-        f"table bridge lan {{\nchain through {{\ntype filter hook forward priority 0\n{rule}\n}}\n}}"))
+        f"table bridge lan {{\nchain through {{\ntype filter hook forward priority -200\n{rule}\n}}\n}}"))
 
 
 def deny(cluster, node, match):

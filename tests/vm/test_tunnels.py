@@ -35,8 +35,10 @@ def test_ip_in_ip_and_wireguard_over_a_bond(tmp_path):
         assert cluster.connects("client1", "10.96.0.2")
         check(cluster, "yes", "node1 out tunl0", "node1 out bond1",
               "node1 out eth0 10.244.1.20 > 10.244.2.10:8080 in 192.0.2.11 > 192.0.2.12")
+        # At priority 0, br_netfilter of this kernel skips the chain.
         cluster.run("outside", "nft 'add table bridge lan; add chain bridge lan c { type filter hook forward priority "
-                               "0; }; add rule bridge lan c ip protocol 4 drop'")
+                               "-200; }; add rule bridge lan c ip protocol 4 drop'")
+        assert not cluster.connects("client1", "10.96.0.2", seconds=3)
         check(cluster, "no", "the request is lost between node1 and node2")
 
         everywhere(cluster, "ip link add wg0 up type wireguard; ip route replace 10.244.$((3 - @)).0/24 dev wg0;"
