@@ -50,6 +50,7 @@ from support.saved_forms import pack_files
 _HOOKS = {"filter": "INPUT FORWARD OUTPUT", "nat": "PREROUTING INPUT OUTPUT POSTROUTING", "mangle": ""}
 _WORK = {
     "cluster.json": lambda path: load_cluster([path]), "cluster.yml": lambda path: load_cluster([path]),
+    "pods.json": lambda path: load_cluster([path]), "pods.yml": lambda path: load_cluster([path]),
     "bundle.tar.gz": lambda path: load_cluster([path]),
     "iptables/node1.iptables-save": lambda path: read_iptables(read_text(path), []),
     "node1.nft": lambda path: read_nftables(read_text(path), []),
@@ -65,17 +66,28 @@ def _save(state):
         *(f"-A {chain.name} {rule}" for chain in table.chains.values() for rule in chain.rules), "COMMIT"))
 
 
+def _pod(number):
+    container = {"name": "web", "image": "example.org/web:1", "ports": [{"containerPort": 8080, "protocol": "TCP"}],
+                 "env": [{"name": f"OPTION_{index}", "value": f"value-{number}-{index}"} for index in range(10)]}
+    return {"apiVersion": "v1", "kind": "Pod", "spec": {"nodeName": "node1", "containers": [container]},
+            "metadata": {"name": f"web-{number}", "namespace": "default", "labels": {"app": f"web-{number // 5}"}},
+            "status": {"phase": "Running", "podIP": f"10.244.{number // 250}.{number % 250}", "conditions": [
+                {"type": name, "status": "True"} for name in ("Initialized", "Ready", "PodScheduled")]}}
+
+
 def _write(folder, services):
     items = cluster(services, 5)
     parsed = read_cluster(items, list(PROXY_VERSIONS.values())[-1])
     options = ProxyOptions(parsed.version, "node1", node_ips={"ipv4": "192.0.2.11"}, local_addresses=["192.0.2.11"])
     ports = list(ipvs_ports(service_ports(parsed, options, "ipv4"), options, "ipv4", "rr"))
     members = [one for port in ports for one in port.members]
+    pods = {"kind": "List", "items": list(map(_pod, range(services * 3 // 2)))}
     place = {"family": "ip", "table": "t"}
     pack_files(folder / "bundle", {f"cluster-resources/{one['kind'].lower()}s/{at}.json": json.dumps([one])
                                    for at, one in enumerate(items[1:])}, ".tar.gz")
     pack_files(folder, {
         "cluster.json": json.dumps(items), "cluster.yml": yaml.dump(items, Dumper=yaml.CSafeDumper),
+        "pods.json": json.dumps(pods, indent=4), "pods.yml": yaml.dump(pods, Dumper=yaml.CSafeDumper),
         "iptables/node1.iptables-save": _save(render(items, node_name="node1").state),
         "node1.nft": table_text("ip", "kube-proxy", desired_table(parsed, options, "ipv4")[0]),
         "node1.nft.json": json.dumps({"nftables": [{"table": {**place, "name": "t"}}, *(

@@ -95,7 +95,7 @@ def findings(folder):
 @pytest.mark.parametrize(("tool", "packing", "text"), [
     ("troubleshoot", "", "1 node: 1 ok"), ("calico cluster", ".zip", "1 node: 1 ok"),
     ("sos", ".tar.xz", "contains no Service and no EndpointSlice"), ("rancher", ".tar.gz", "Only the 1 service ports"),
-    ("microk8s", ".tar.gz", "lacks the iptables table mangle"), ("calico node", ".tar", "without its Node object"),
+    ("microk8s", ".tar.gz", "without the table mangle and raw"), ("calico node", ".tar", "without its Node object"),
     ("cluster-info", "", "has no output of iptables-save for this node")])
 def test_the_audit_says_what_a_bundle_lacks(bundle, tmp_path, tool, packing, text):
     run = offline(tmp_path, bundle(tool, packing)).ok()

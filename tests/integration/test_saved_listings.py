@@ -50,7 +50,7 @@ def test_a_listed_match_that_is_unknown_decides_nothing(nft_node, tmp_path):
     assert "without the table nat" in " ".join(result["notes"])
 
 
-@pytest.mark.parametrize("options", [["-a"], ["-n", "-a"], ["-j"], ["-s"]])
+@pytest.mark.parametrize("options", [["-S", "-a"], ["-n", "-a"], ["-j"], ["-s"], ["-j", "-n"], ["-j", "-S"]])
 def test_listings_of_the_tables_of_kube_proxy(nft_node, options):
     assert TABLES
     for path in TABLES:
@@ -74,8 +74,18 @@ def test_listings_of_firewalls_give_the_same_traces(nft_node, tmp_path, path):
             for port in (22, 80, 30080)]
 
     nft_node.exec("nft", "-f", str(path))
-    assert verdicts("-j") == verdicts()
-    assert verdicts("-n", "-a") == verdicts()
+    expected = verdicts()
+    for options in (["-j"], ["-n", "-a"], ["-j", "-n"], ["-S"], ["-j", "-S"]):
+        assert verdicts(*options) == expected, options
+
+
+def test_an_allow_list_without_its_elements_decides_nothing(nft_node, tmp_path):
+    nft_node.exec("nft", "-f", "-", text="table inet fw { set open { type inet_service; elements = { 80 }; }; chain c "
+                  "{ type filter hook forward priority 0; policy drop; tcp dport @open accept; }; }")
+    (tmp_path / "n.nft").write_text(nft_node.exec("nft", "-t", "list", "ruleset"))
+    result = trace_packet({"saves": str(tmp_path / "n"), "destination": "10.0.0.1", "source": "10.0.0.2",
+                           "destination_port": 80})
+    assert re.search("depends on .*@open", " ".join(result["summary"])), result["summary"]
 
 
 def test_listings_of_ipset(nft_node):

@@ -27,7 +27,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.saved_net
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import COLLECTED_NODE
 from support.explain import read_state
 from support.node import node
-from support.saved_networks import save_network
+from support.saved_forms import EDITS, SURROUNDINGS
+from support.saved_networks import save_network, without_json
 from support.wired_node import run_ip
 
 SETUP = """
@@ -114,9 +115,10 @@ def values_of(state):
 
 
 @pytest.mark.parametrize("compat_mode", [0, 1])
-def test_files_and_kernel_give_equal_values(host, tmp_path, compat_mode):
+@pytest.mark.parametrize("commands", [{}, without_json()], ids=["json", "text"])
+def test_files_and_kernel_give_equal_values(host, tmp_path, compat_mode, commands):
     host.exec("sysctl", "-qw", f"net.ipv4.nexthop_compat_mode={compat_mode}")
-    saved, live = SavedState(save_network(host, tmp_path / "node")), read_state(host)
+    saved, live = SavedState(save_network(host, tmp_path / "node", **commands)), read_state(host)
     for name, value in values_of(live).items():
         assert values_of(saved)[name] == value, name
     assert not saved.warnings
@@ -141,7 +143,13 @@ def test_files_and_kernel_give_equal_values(host, tmp_path, compat_mode):
     {"ip_link": None}, {"ip_addresses": "ip -j addr"}, {"bridge_link": None},
     {"ip_route": "ip -j -p route show table all"}, {"ip_route": "ip -N -d -j route show table all"},
     {"ip_route": "(ip -4 -j route show table all; ip -6 -j route show table all)"}, {"ip_rule": "ip -N -d -j rule"},
-    {"ip_link": "ip -s -d -j link", "ip_neigh": "ip -s -j neigh", "bridge_fdb": "bridge -s -j fdb"}], ids=str)
+    {"ip_link": "ip -s -d -j link", "ip_neigh": "ip -s -j neigh", "bridge_fdb": "bridge -s -j fdb"},
+    without_json(ip_link="ip -s -d link", ip_neigh="ip -s -s neigh", bridge_fdb="bridge -s -s -d -t fdb",
+                 bridge_link="bridge -s -s -d link", ip_route="ip route show table all"),
+    without_json(ip_link="ip -o -d link", ip_addresses="ip -o addr", ip_route="ip -o route show table all"),
+    without_json(ip_link=None, ip_addresses="ip -c=always -d addr", ip_route="ip -c=always route show table all"),
+    without_json(ip_route="ip -N -d route show table all", ip_rule="ip -N -d rule")],
+    ids=lambda changed: str(list(changed.values()))[:90])
 @pytest.mark.sampled(every=4)
 def test_other_options_give_the_same(host, complete, tmp_path, changed):
     assert values_of(SavedState(save_network(host, tmp_path / "node", **changed))) == values_of(SavedState(complete))
@@ -159,9 +167,9 @@ def test_files_as_people_save_them(complete, path, form):
 @pytest.mark.parametrize(("changed", "lacking"), [
     ({"ip_route": "ip -j route"}, "table all"), ({"ip_route": "ip -j route show table local"}, "table all"),
     ({"ip_route": None}, "table all"), ({"ip_route": "true"}, "table all"), ({"ip_rule": None}, "ip -j rule"),
-    ({"ip_link": "ip -j link", "ip_addresses": "ip -j addr"}, "ip -d -j link"), ({"ip_addresses": None}, "addr"),
-    ({"ip_addresses": "ip -d -j addr show eth0"}, "addr"), ({"sysctl": "sysctl net.ipv4"}, "sysctl net"),
-    ({"sysctl": None}, "sysctl net"), ({"ip_route": "ip -6 -j route show table all"}, "ipv4 routes")], ids=str)
+    ({"ip_route": "ip route | grep 10.244", "ip_rule": None}, "table all"),
+    ({"ip_link": None, "ip_addresses": "ip -o addr"}, "link"),
+    ({"ip_route": "ip -6 -j route show table all"}, "ipv4 routes")], ids=str)
 @pytest.mark.sampled(every=4)
 def test_a_partial_save_is_not_checked_and_no_outage(host, complete, tmp_path, changed, lacking):
     shutil.copy(f"{complete}.iptables-save", tmp_path)
@@ -177,6 +185,19 @@ def test_a_partial_save_is_not_checked_and_no_outage(host, complete, tmp_path, c
 def test_a_family_that_was_not_saved_is_unknown(host, tmp_path, changed):
     network = SavedState(save_network(host, tmp_path / "node", **changed)).read(NETWORK)
     assert (list(network.routes), list(network.notes)) == (["ipv4"], ["ipv6"])
+
+
+@pytest.mark.parametrize("commands", [{}, without_json()], ids=["json", "text"])
+@pytest.mark.parametrize("form", [*EDITS.values(), *(
+    lambda text, around=around: text.join(around) for around in SURROUNDINGS.values())], ids=[*EDITS, *SURROUNDINGS])
+@pytest.mark.sampled(every=7)
+def test_the_content_tells_the_command(host, complete, tmp_path, commands, form):
+    save_network(host, tmp_path / "old", **commands)
+    for flag, file in zip("adjlnorstvx", list(tmp_path.iterdir())):
+        (tmp_path / f"node_ip{'_-6' if '6' in file.name else ''}_-{flag}.log").write_text(form(file.read_text()))
+    state = SavedState(str(tmp_path / "node"))
+    assert values_of(state) == values_of(SavedState(complete))
+    assert all("skipped a prompt" in warning for warning in state.warnings)
 
 
 def test_missing_rules_of_ipv6_are_named(path):
@@ -203,13 +224,15 @@ def test_a_pod_that_is_newer_than_the_links_is_unknown(path):
 
 
 @pytest.mark.parametrize(("suffix", "text", "problem"), [
-    ("ip-link", "1: lo: <LOOPBACK,UP> mtu 65536\n", "line 1: not a list in JSON"),
+    ("ip-link", "1: lo: <LOOPBACK,UP> mtu\n", "line 1: this entry is cut off"),
+    ("ip-route", "default via 192.0.2.1\n[...]\n", "line 2: not a line of this command"),
+    ("ip-route", "default via gateway\n", "gateway of line 1 is 'gateway'"),
     ("ip-link", '[{"ifindex": 1, "ifname": "lo"', "cut off"), ("ip-link", '[{"ifindex": 1}]', "ifname of entry 1"),
     ("ip-link", '[{"ifindex": 1, "ifname": "lo", "mtu": "big"}]', "mtu of entry 1 is 'big'"),
     ("ip-route", '[{"dst": "10.0.0.0/33"}]', "dst of entry 1 is '10.0.0.0/33'"),
     ("ip-route", '[{"dst": "default"}, 5]', "entry 2 is 5"), ("ip-rule", '[{"a": ' * 9999, "damaged"),
     ("ip-neigh", '[{"dst": "nowhere", "dev": "a", "state": ["STALE"]}]', "not an IP address"),
-    ("bridge-fdb", '{"kind": "List"}', "not a list in JSON")], ids=lambda value: value[:30])
+    ("bridge-fdb", '{"kind": "List"}', "not a line of this command")], ids=lambda value: value[:30])
 def test_garbage_gets_an_error_that_names_the_file(path, suffix, text, problem):
     Path(f"{path}.{suffix}.json").write_text(text)
     with pytest.raises(SaveFormatError) as error:

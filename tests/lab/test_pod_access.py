@@ -16,8 +16,12 @@ from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats impor
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import LABEL
 from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import DEFAULT_IMAGE
 from lab import readme
+from support.balancer import balancer
+from support.short_certificate import kubeconfig_user
 from support.waiting import wait_until
 
+PYTHON = Path("/usr/bin/python3").resolve()
+PYTHON_PATHS = (f"/usr/lib/{PYTHON.name}", "/etc/protocols", "/etc/services")
 #: The removal stays in the node's overlay.
 STRIP = """
 [ "$(stat --file-system --format=%T /usr/sbin)" = overlayfs ]
@@ -106,9 +110,7 @@ def without_rules_of_web(cluster, node):
 @pytest.fixture(scope="module")
 def with_image(cluster):
     """The nodes have an image with the default name and, like the real one, Python but no tools for netfilter."""
-    python = Path("/usr/bin/python3").resolve()
-    paths = (f"/usr/lib/{python.name}", "/etc/protocols", "/etc/services")
-    image = cluster.build_image("python:3", {"/usr/bin/python3": python, **{path: path for path in paths}})
+    image = cluster.build_image("python:3", {"/usr/bin/python3": PYTHON, **{path: path for path in PYTHON_PATHS}})
     for node in cluster.nodes:
         cluster.exec(node, "ctr", "--namespace=k8s.io", "images", "tag", "--force", image, DEFAULT_IMAGE)
     return cluster
@@ -214,6 +216,39 @@ def test_the_rights_in_the_manual_suffice_for_any_inventory(bare):
     done = bare.ctl.run(*command)
     assert "\n2 nodes: 2 ok\n" in done.stdout and "later: local /opt/none 0 pods" in done.stdout, done.stdout
     assert "WARNING" not in done.stderr and not own_objects(bare), done.stderr
+
+
+def test_a_balancer_a_proxy_and_short_certificates_stop_no_command(bare, tmp_path):
+    for name in ("ca.crt", "ca.key"):
+        (bare.home / name).write_text(bare.exec("node1", "cat", f"/etc/kubernetes/pki/{name}"))
+    config = json.loads(bare.kubectl("config", "view", "--raw", "-ojson"))
+    config["users"][0]["user"] = kubeconfig_user(bare.home, 8)
+    config["clusters"][0]["cluster"].update({"server": "https://127.0.0.1:16443", "tls-server-name": "kubernetes"})
+    (bare.home / "short.conf").write_text(json.dumps(config))
+    (tmp_path / "slow").write_text('#!/bin/sh\n[ "$1" = -c ] || sleep 14\nexec /usr/bin/python3.real "$@"\n')
+    (tmp_path / "slow").chmod(0o755)
+    image = bare.build_image("slow:1", {"/usr/bin/python3": tmp_path / "slow", "/usr/bin/python3.real": PYTHON,
+                                        **{path: path for path in PYTHON_PATHS}})
+    variables = ("env", "KUBECONFIG=short.conf", "HTTPS_PROXY=http://127.0.0.1:9")
+    network = bare.ctl.network
+    with balancer(network.listen("127.0.0.1", 16443), lambda: network.connect("192.0.2.11", 6443)) as between:
+        between.idle_limit = 10
+        bare.ctl.exec(*variables, "kubectl", "exec", pod_on(bare, "node2", "app=client"), "--", "sleep", "14")
+        done = bare.ctl.run(*variables, *readme.AUDIT, "-e", f"nodenet_access=pod nodenet_pod_image={image}")
+    assert "\n2 nodes: 2 ok\n" in done.stdout and "WARNING" not in done.stderr, done.stdout + done.stderr
+    assert not own_objects(bare)
+
+
+def test_a_lost_packet_is_followed_through_pods(bare):
+    iptables = ("exec", "--namespace=kube-system", pod_on(bare, "node2", "k8s-app=kube-proxy", "kube-system"), "--",
+                "iptables", "-t", "raw")
+    rule = ("PREROUTING", "-p", "tcp", "--dport", "80", "-j", "DROP")
+    bare.kubectl(*iptables, "-I", *rule)
+    try:
+        through_pods(bare, "explain", source=f"default/{pod_on(bare, 'node2', 'app=client')}", nodenet_connect=True,
+                     destination="default/web").failed("Answer: No.", "request node2 in ", "is lost within node2")
+    finally:
+        bare.kubectl(*iptables, "-D", *rule)
 
 
 def test_refusals_have_their_cause_and_fix(bare):

@@ -16,3 +16,9 @@ def save_network(host, path, **changed):
                 for suffix, command in COMMANDS.items()}
     host.exec("sh", "-ec", "\n".join(f"{command} > {path}.{suffix}" for suffix, command in commands.items() if command))
     return str(path)
+
+
+def without_json(**changed):
+    """Return the arguments of :func:`save_network` for plain text."""
+    return {**{suffix.removesuffix(".json").replace("-", "_"): command.replace(" -j", "")
+               for suffix, command in COMMANDS.items()}, **changed}

@@ -1,7 +1,7 @@
 ---
 container_init: true
-node_address: "172.18.0.1{{ node_number }}"
-node_address_v6: "fd00:172:18::1{{ node_number }}"
+uplink_address: "172.18.0.1{{ node_number }}"
+uplink_address_v6: "fd00:172:18::1{{ node_number }}"
 # The pods of node N: web-N-1, web-N-2 and api-N.
 pods:
   - {name: "web-{{ node_number }}-1", number: 11}
@@ -13,9 +13,9 @@ network:
     - {name: eth0, to: gateway, port: "node-{{ node_number }}", bridge: lan}
   addresses:
     eth0:
-      - "{{ node_address }}/24"
+      - "{{ uplink_address }}/24"
       - "172.18.1.1{{ node_number }}/24"
-      - "{{ node_address_v6 }}/64"
+      - "{{ uplink_address_v6 }}/64"
       # preferred_lft 0: the node never uses this address as a source address.
       - "fd00:172:18:1::1{{ node_number }}/64 preferred_lft 0"
   routes: "{{ default_routes + pod_routes + pod_routes_v6 }}"

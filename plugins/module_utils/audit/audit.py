@@ -11,9 +11,10 @@ from typing import Any, NamedTuple
 from ..cluster.own_node import own_node_name
 from ..diagnosis.cause import NOT_DIAGNOSED
 from ..diagnosis.summary import SUMMARY, Summary
-from ..finding import NOTE, WARNING, Code, Finding, text_of
+from ..finding import NOTE, WARNING, Code, Finding, Message, text_of
 from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..netfilter.plan.tables import RULE_IN_FRONT
+from ..node_state.from_files import SavedState
 from ..node_state.state import NodeState
 from ..reconcile.dataplane import PlanSummary
 from ..reconcile.differences import Differences
@@ -87,17 +88,31 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
     of further changes, and needs :attr:`ModuleAudit.unmatched`. If the cluster has already changed, differences are
     preliminary then, and their effects on traffic are left out. An error is a result, too.
     """
+    node = reads[-1].node
+    if isinstance(node, SavedState):
+        node.read_all()
     diagnosed = max(comparisons, key=lambda comparison: (comparison.compares_services, bool(comparison.objects)),
                     default=None)
     audits = [_audit_module(comparison, reads, changes if comparison.params.cluster_sha256 == changes.sha256 else None,
                             expects_changes, comparison is diagnosed) for comparison in comparisons]
+    if audits and (unreported := _unreported(node.warnings, audits)):
+        audits[0] = _with_warnings(audits[0], unreported)
     if not changes.problem or not any(audited.result.changed or audited.result.error or audited.alarms
                                       for audited in audits):
         return audits
     warning = CHANGES_UNKNOWN.finding(
         f"the differences may be changes of the cluster during the audit: {changes.problem}")
-    return [audited._replace(result=audited.result._replace(warnings=[*audited.result.warnings, warning]))
-            for audited in audits]
+    return [_with_warnings(audited, [warning]) for audited in audits]
+
+
+def _unreported(warnings: Sequence[str], audits: Sequence[ModuleAudit]) -> list[str]:
+    """Return the warnings about saved files that no result has. A module that is not compared adds none."""
+    reported = {text for audited in audits for text in (*audited.result.warnings, audited.result.error)}
+    return [warning for warning in warnings if warning not in reported]
+
+
+def _with_warnings(audited: ModuleAudit, warnings: Sequence[Message]) -> ModuleAudit:
+    return audited._replace(result=audited.result._replace(warnings=[*audited.result.warnings, *warnings]))
 
 
 def _without_blame(result: RunResult) -> RunResult:

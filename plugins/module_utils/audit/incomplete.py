@@ -31,12 +31,15 @@ from ..kube_proxy.objects.cluster import Cluster, read_cluster
 from ..kube_proxy.programmed import ProgrammedPort, programmed_ports
 from ..kube_proxy.versions import PROXY_VERSIONS
 from ..messages import one_line
-from ..netfilter.errors import BackendError, NetfilterError
+from ..netfilter.errors import BackendError, NetfilterError, SaveFormatError
 from ..netfilter.kernel.backend import merge_backends
+from ..netfilter.kernel.iptables import base_name
 from ..netfilter.model import FAMILIES, IPV4
 from ..netfilter.rules.save_format import Dump
 from ..netfilter.saved.native_tables import undecoded_chains
-from ..node_state.parts.nft_tables import NFT_TABLES
+from ..netfilter.saved.tools import NEEDED_TABLES
+from ..node_state.from_files import SavedState, unsaved_tables
+from ..node_state.parts.nft_tables import NFT_TABLES, RULESET_FILE
 from ..node_state.state import NodeState
 from ..reconcile.definition import EarlierRuns
 from ..reconcile.result import RunResult
@@ -70,7 +73,7 @@ def _audit(comparison: Comparison, node: NodeState, summary: Summary) -> tuple[R
     kinds = [] if objects is None or params.allow_empty else missing_kinds(objects, ("Service", "EndpointSlice"))
     reasons = [*([describe_missing("the input", kinds, objects or ())] if kinds else ()),
                *filter(None, [] if mode_of_rules(node).table else [
-                   _lacking_rules(node, ("nat", "filter") if node.virtual_servers() else TABLES),
+                   _skipped_listing(node, PROXY_CHAINS) or _lacking_rules(node, NEEDED_TABLES),
                    _undecoded_rules(node)])]
     if not reasons:
         return None
@@ -98,6 +101,8 @@ def _lacking_calico_rules(comparison: Comparison, node: NodeState) -> str:
     if not has_chains(node, IPV4):
         if TABLE in node.table_names():
             return ""
+        if reason := _skipped_listing(node, ("cali-",)):
+            return reason
         if isinstance(params, CalicoOptions) and not node.has(NFT_TABLES) and _may_use_nftables(
                 params, comparison.objects or (), node):
             return ("Calico may use nftables, and the files of this node lack the output of nft list ruleset. "
@@ -113,8 +118,21 @@ def _may_use_nftables(options: CalicoOptions, objects: Sequence[Any], node: Node
     return mode == "enabled" or (mode == "auto" and not has_chains(node, IPV4, PROXY_CHAINS))
 
 
+def _skipped_listing(node: NodeState, chains: Sequence[str]) -> str:
+    """Return why the file of nft was skipped, if iptables lacks these chains. For a damaged file, that is an error."""
+    if not isinstance(node, SavedState) or node.has(NFT_TABLES) or has_chains(node, IPV4, chains):
+        return ""
+    reason, is_damaged = node.skipped_files.get(RULESET_FILE.suffix, ("", False))
+    if is_damaged:
+        raise SaveFormatError(reason)
+    return reason
+
+
 def _lacking_rules(node: NodeState, tables: Sequence[str]) -> str:
-    """Return which iptables rules a support bundle lacks; empty if it has these tables."""
+    """Return which iptables rules a support bundle or a listing lacks; empty if it has these tables."""
+    for family in FAMILIES:
+        if unsaved := [name for name in unsaved_tables(node, family) if name in tables and name in NEEDED_TABLES]:
+            return f"the saved files lack the {base_name(family)} table {' and '.join(unsaved)} of this node"
     try:
         found = merge_backends(node.dumps(IPV4)) if node.bundle else tables
     except BackendError as error:

@@ -113,7 +113,7 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
     for path, comparisons in by_source.items():
         nodes: list[NodeState] = [CapturedState(decompress(state)) for state in request.states] or [kernel]
         if path:
-            nodes = [(open_saved or SavedState)(path)]
+            nodes = [open_saved(path) if open_saved else SavedState(path, skips_bad_files=True)]
         for node in nodes if request.workloads else ():
             node.facts.setdefault(WORKLOADS.key, request.workloads)
         audits += audit(comparisons, list(map(Read, nodes, request.starts)), changes,

@@ -91,6 +91,8 @@ class Check(NamedTuple):
     needs_pod_routes: bool = True
     #: If False, an audit also runs the check in a family that has pods, but no services or no service rules.
     needs_services: bool = True
+    #: If True, it reports rules that are absent. So an audit skips it if saved files lack some of the rules.
+    needs_all_rules: bool = False
     #: A finding with one of these codes says more, so it replaces the findings of this check.
     replaced_by: Sequence[Code] = ()
 

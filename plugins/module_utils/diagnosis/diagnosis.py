@@ -86,6 +86,8 @@ def _family_findings(view: NodeView, summary: Summary) -> list[Finding]:
     has_services, findings = view.has_services, []
     checks = [check for check in CHECKS
               if check.of_family and (has_services or not check.needs_services) and check.applies(view)]
+    if view.state.lacks_rules(view.family):
+        checks = [check for check in checks if not check.needs_all_rules]
     if view.rules.routing and not view.pod_routes:
         # Its CNI has not started, or the node is not meant to reach pods.
         checks = [check for check in checks if not check.needs_pod_routes]

@@ -32,6 +32,10 @@ class InputError(ValueError):
         super().__init__(f"cannot be read at line {line}: {problem}" if line else problem)
 
 
+class IncompleteOutput(InputError):
+    """The file is intact, but an option of its command has left out what is needed."""
+
+
 class InputFile(NamedTuple):
     """A file, which may have been taken out of an archive."""
 

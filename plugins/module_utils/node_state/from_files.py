@@ -9,81 +9,111 @@ import os
 import re
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, TypeVar
 
-from ..files.content import NO_MEMORY, InputError, InputFile, check_not_redacted, read_text
+from ..files.content import NO_MEMORY, IncompleteOutput, InputError, InputFile, check_not_redacted, read_text
 from ..files.terminal import is_terminal_line, skipped_note
 from ..messages import one_line, short_repr
 from ..netfilter.errors import BackendError, SaveFormatError
 from ..netfilter.kernel.backend import IptablesTools
 from ..netfilter.kernel.iptables import BACKENDS, LEGACY, NFT, base_name
-from ..netfilter.model import CurrentSet
+from ..netfilter.model import FAMILIES, CurrentSet
+from ..netfilter.nftables.model import NFT_FAMILIES
 from ..netfilter.rules.save_format import Dump
-from ..netfilter.saved.ipsets import read_ipsets
 from ..netfilter.saved.iptables import read_iptables
 from ..netfilter.saved.native_tables import with_missing_tables, with_placeholders
-from ..netfilter.saved.tools import SavedRules, saved_tools
-from .all_parts import PARTS
+from ..netfilter.saved.tools import NEEDED_TABLES, SavedRules, saved_tools
 from .part import Part, SavedFile
 from .parts.host import HOSTNAME
+from .parts.network import NETWORK
 from .parts.nft_tables import RULESET_FILE
-from .saved_network import NETWORK_FILES, NETWORK_PARTS, lacking_files, network_facts
+from .saved_names import COMMANDS, ENDING, FILES, IPSETS, UNKNOWN, NodeFiles, find_node_files
+from .saved_network import NETWORK_FILES, NETWORK_PARTS, SavedNetwork
 from .state import NodeState
 
-_IPSETS = SavedFile("ipset-save", "ipset save", read_ipsets)
-#: The suffixes of a node's files, with the commands that print their content.
-COMMANDS = {**{f"{tool}{backend}-save": f"{tool}{backend}-save" for tool in ("iptables", "ip6tables")
-               for backend in ("", "-nft", "-legacy")},
-            **{file.suffix: file.command
-               for file in (_IPSETS, *(file for part in PARTS for file in part.files), *NETWORK_FILES)}}
-#: What can follow a suffix.
-ENDINGS = ("", ".txt", ".json", ".gz", ".txt.gz", ".json.gz")
-#: The files of a node by suffix. A support bundle can have one for each table.
-NodeFiles = Mapping[str, Sequence[InputFile]]
 _Value = TypeVar("_Value")
-
-
-def find_node_files(path: str) -> NodeFiles:
-    """Return the files whose names consist of this path and a suffix."""
-    found = {suffix: [InputFile(name, name) for ending in ENDINGS if os.path.exists(name := f"{path}.{suffix}{ending}")]
-             for suffix in COMMANDS}
-    return {suffix: files for suffix, files in found.items() if files}
 
 
 class SavedState(NodeState):
     """The rules and sets in the files of one node. Nothing is read from this machine."""
 
-    def __init__(self, path: str, files: NodeFiles | None = None, bundle: str = "") -> None:
+    def __init__(self, path: str, files: NodeFiles | None = None, bundle: str = "",
+                 skips_bad_files: bool = False) -> None:
         """``path``: that of the files without suffix. It ends with the name of the node.
 
         ``files``: by default, those at this path. ``bundle``: the name of the support bundle that they are from.
+        ``skips_bad_files``: a file that cannot be read is a warning and counts as missing. Otherwise it is an error.
         """
         super().__init__()
-        self._path, self.bundle = path, bundle
-        self._files = dict(find_node_files(path) if files is None else files)
+        self._path, self.bundle, self._skips_bad_files = path, bundle, skips_bad_files or bool(bundle)
         self.facts[HOSTNAME.key] = os.path.basename(path)
-        for suffix, (first, *others) in self._files.items() if not bundle else ():
-            self._files[suffix] = [first]
-            self.warnings += [f"{one.title} is skipped, because {first.title} exists" for one in others]
+        #: By suffix: why a file was skipped, and whether it is damaged.
+        self.skipped_files: dict[str, tuple[str, bool]] = {}
+        files = find_node_files(path) if files is None else files
+        self._files = {suffix: self._without_copies(of_suffix) for suffix, of_suffix in files.items()
+                       if suffix != UNKNOWN}
+        self._unknown = ""
+        if UNKNOWN in files:
+            self._unknown = f"These files were not read: {_names(files[UNKNOWN])}"
+            self.warnings.append(f"{self._unknown}. Each file must have the output of one command, and a name such as "
+                                 f"{self.hostname()}.iptables-save or {self.hostname()}.ip-route.txt")
 
     def has_file(self, suffix: str) -> bool:
-        """Return whether a file was saved, even an empty one."""
-        return suffix in self._files
+        """Return whether a file was saved, even an empty one, and was not skipped."""
+        return suffix in self._files and suffix not in self.skipped_files
+
+    def read_all(self) -> None:
+        """Read each file, so that the warnings name all that cannot be used."""
+        readers: list[Callable[[], object]] = [
+            *(partial(self.tools, family) for family in FAMILIES), *(partial(self._content, file) for file in FILES),
+            partial(self.has, NETWORK)]
+        for read in readers:
+            with suppress(BackendError, SaveFormatError):
+                read()
+
+    def lacks_rules(self, family: str) -> bool:
+        """Return whether tables that probably have rules of Kubernetes or the CNI were not saved."""
+        has_listing, is_partial = bool(self._listings()), set(unsaved_tables(self, family)) & set(NEEDED_TABLES)
+        skipped = [suffix for suffix, (_reason, is_damaged) in self.skipped_files.items() if is_damaged]
+        if is_partial or any(suffix.startswith(base_name(family)) for suffix in skipped):
+            return True
+        with suppress(BackendError):
+            if any(dump.has_chain(("KUBE-SERVICES",)) for dump in self.dumps(family).values()):
+                return RULESET_FILE.suffix in skipped
+            return RULESET_FILE.suffix in self.skipped_files
+        return not has_listing
 
     def lacking_network_commands(self) -> list[str]:
-        """Return the commands without whose output the node's routes are not evaluated."""
-        return [file.command for file in lacking_files(self._content)]
+        """Return the commands without whose output the node's routes are not evaluated completely."""
+        return [file.command for file in self._network.lacking_files()]
+
+    def _without_copies(self, files: Sequence[InputFile]) -> list[InputFile]:
+        """Return one of the files whose names differ only in their endings."""
+        first: dict[str, InputFile] = {}
+        for file in sorted(files, key=lambda file: file.title.endswith(".gz")):
+            kept = first.setdefault(re.sub(f"{ENDING}$", "", file.title), file)
+            if kept != file:
+                self.warnings.append(f"{file.title} is skipped, because {kept.title} exists")
+        return list(first.values())
+
+    @cached_property
+    def _network(self) -> SavedNetwork:
+        return SavedNetwork(self._content)
+
+    def _warn_about_network(self, text: str) -> None:
+        files = [file for saved in NETWORK_FILES if self.has_file(saved.suffix) for file in self._files[saved.suffix]]
+        self.warnings.append(f"{text}. These files were read: {_names(files)}")
 
     def _load(self, part: Part[Any]) -> None:
         if part in NETWORK_PARTS:
-            self.facts.update(self._once("network", lambda: network_facts(self._content, self.warnings)))
+            self.facts.update(self._once("network", lambda: self._network.facts(self._warn_about_network)))
         with suppress(BackendError):
             if part.files and (value := part.from_files(*map(self._content, part.files))) is not None:
                 self.facts.setdefault(part.key, value)
 
     def _read_sets(self) -> Mapping[str, CurrentSet]:
-        sets: Mapping[str, CurrentSet] = self._content(_IPSETS)
+        sets: Mapping[str, CurrentSet] = self._content(IPSETS)
         return sets
 
     def _list_table(self, family: str, name: str) -> str | None:
@@ -92,20 +122,39 @@ class SavedState(NodeState):
 
     def _find_tools(self, family: str) -> IptablesTools:
         found, plain = [], f"{base_name(family)}-save"
-        for backend in ("", *BACKENDS):
-            suffix = f"{base_name(family)}-{backend}-save" if backend else plain
+        suffixes = {"": plain, **{backend: f"{base_name(family)}-{backend}-save" for backend in BACKENDS}}
+        for backend, suffix in suffixes.items():
             found += [SavedRules(file.title, *rules, backend) for file in self._files.get(suffix, ())
                       if (rules := self._read(file, suffix, partial(self._read_iptables, family, backend)))]
-        if not found:
-            raise self._missing(plain)
+        skipped = [suffix for suffix in suffixes.values() if suffix in self.skipped_files]
+        # The rules that seem to be missing can be in a file that was skipped.
+        if not found or (skipped and not self.bundle and not any(
+                rules.dump.has_chain(("KUBE-SERVICES",)) for rules in found)):
+            raise self._missing(next(iter(skipped), plain))
+        if any(self._is_listed_by_nft(family, rules) for rules in found):
+            found = [rules._replace(backend=rules.backend or NFT) if rules.option else rules for rules in found]
         return saved_tools(family, found, self._advice(plain), self.warnings)
+
+    def _is_listed_by_nft(self, family: str, rules: SavedRules) -> bool:
+        """Return whether the output of ``-S`` or ``-L``, which names no backend, is that of the nft backend."""
+        if not rules.option:
+            return False
+        for name, table in rules.dump.tables.items():
+            listed = set(re.findall(r"\tchain (\S+) ", self._listings().get(f"{NFT_FAMILIES[family]} {name}", "")))
+            if (own := table.chains.keys() - table.policies.keys()) and 2 * len(own & listed) > len(own):
+                return True
+        return False
+
+    def _listings(self) -> Mapping[str, str]:
+        # Whoever needs the listing reports its errors.
+        with suppress(BackendError, SaveFormatError):
+            listings: Mapping[str, str] = self._content(RULESET_FILE)
+            return listings
+        return {}
 
     def _read_iptables(self, family: str, backend: str, text: str, skipped: list[int]) -> tuple[Dump, str] | None:
         """Return the result of ``read_iptables``, completed with the listing of nft."""
-        listings: Mapping[str, str] = {}
-        # Whoever needs the listing reports its errors.
-        with suppress(BackendError, SaveFormatError):
-            listings = {} if backend == LEGACY else self._content(RULESET_FILE)
+        listings = {} if backend == LEGACY else self._listings()
         text, converted = with_missing_tables(text, family, listings)
         rules = read_iptables(text, skipped)
         if rules and converted:
@@ -116,15 +165,18 @@ class SavedState(NodeState):
 
     def _content(self, saved: SavedFile) -> Any:
         def read() -> Any:
-            for file in self._files.get(saved.suffix, ()):
-                if (content := self._read(file, saved.suffix, saved.parse)) is not None:
-                    return content
-            raise self._missing(saved.suffix)
+            contents = [content for file in self._files.get(saved.suffix, ())
+                        if (content := self._read(file, saved.suffix, saved.parse)) is not None]
+            if not contents:
+                raise self._missing(saved.suffix)
+            if isinstance(contents[0], list):
+                return [entry for content in contents for entry in content]
+            return {key: value for content in reversed(contents) for key, value in content.items()}
 
         return self._once(("file", saved.suffix), read)
 
     def _read(self, file: InputFile, suffix: str, parse: Callable[[str, list[int]], _Value]) -> _Value | None:
-        """Return the parsed file. In a support bundle, a command may have failed: then warn, and return None."""
+        """Return the parsed file. Return None if it is skipped."""
         skipped: list[int] = []
         try:
             text = read_text(file.path)
@@ -136,31 +188,36 @@ class SavedState(NodeState):
                     raise InputError(f"not a line of {COMMANDS[suffix]}: {short_repr(lines[number - 1])}", number)
         except (InputError, MemoryError) as error:
             message = f"{file.title} {str(error) or NO_MEMORY}. {self._advice(suffix)}"
-            if not self.bundle:
+            if not self._skips_bad_files:
                 raise SaveFormatError(message) from None
             self.warnings.append(message)
+            self.skipped_files[suffix] = message, not self.bundle and not isinstance(error, IncompleteOutput)
             return None
         self.warnings += skipped_note(file.title, skipped)
         return content
 
     def _advice(self, suffix: str) -> str:
-        return (f"Save {'it' if suffix.endswith('.json') else 'all rules'} again, as root on the node: "
+        return (f"Save {'all rules' if suffix.endswith(('-save', 'nft')) else 'it'} again, as root on the node: "
                 f"{COMMANDS[suffix]} > {self.hostname()}.{suffix}")
 
     def _missing(self, suffix: str) -> BackendError:
         if self.bundle:
             return BackendError(f"{self.bundle} has no output of {COMMANDS[suffix]} for this node", missing=True)
+        if suffix in self.skipped_files:
+            return BackendError(self.skipped_files[suffix][0], missing=True)
         problem = (f"{self._files[suffix][0].title} is empty" if suffix in self._files
                    else f"{self._path}.{suffix} does not exist")
-        return BackendError(f"{problem}. Save the output of {COMMANDS[suffix]} there, as root on the node"
-                            f"{self._similar_files()}", missing=True)
+        sentences = (problem, f"Save the output of {COMMANDS[suffix]} there, as root on the node", self._unknown)
+        return BackendError(". ".join(filter(None, sentences)), missing=True)
 
-    def _similar_files(self) -> str:
-        known = tuple(f".{suffix}{ending}" for suffix in COMMANDS for ending in ENDINGS)
-        is_similar = re.compile(rf"{re.escape(self.hostname())}(?![a-z0-9])", re.IGNORECASE).match
-        with suppress(OSError):
-            names = sorted(name for name in os.listdir(os.path.dirname(self._path) or ".")
-                           if is_similar(name) and name.removeprefix(self.hostname()) not in known)
-            if names:
-                return f". These files were not read: {one_line(', '.join(names))}"
-        return ""
+
+def unsaved_tables(node: NodeState, family: str) -> list[str]:
+    """Return the tables that the saved output of iptables lacks, although the node may have them."""
+    try:
+        return [name for tool in node.tools(family).by_backend.values() for name in tool.unsaved_tables]
+    except BackendError:
+        return []
+
+
+def _names(files: Sequence[InputFile]) -> str:
+    return one_line(", ".join(os.path.basename(file.title) for file in files))

@@ -1,62 +1,175 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Puts the network of a node together from its saved files, if they are complete enough for true answers."""
+"""Puts the network of a node together from its saved files.
+
+Routes, links and addresses are needed. For all else that is missing, it assumes what lets packets pass. So the files
+show their outages, but no Yes: :meth:`SavedNetwork.lacking_files` tells what was assumed.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import partial
+from collections.abc import Callable, Mapping, Sequence
+from functools import cached_property, partial
 from typing import Any
 
 from ..netfilter.errors import BackendError
 from ..netfilter.kernel.interfaces import LocalRoute
-from ..netfilter.kernel.routes import LINK_SYSCTLS, LOCAL_TABLE, MAIN_TABLE, MOST_ROUTES, Link, Route
+from ..netfilter.kernel.routes import LINK_SYSCTLS, LOCAL_TABLE, MAIN_TABLE, MOST_ROUTES, Link
 from ..netfilter.model import FAMILIES, IPV4, IPV6
 from ..netfilter.rules.addresses import parse_address
+from ..netfilter.saved import ip_text
 from ..netfilter.saved.ip_json import Entry, read_entries
 from ..netfilter.saved.links import SavedLink, saved_fdb_entry, saved_link, saved_neighbour, saved_port
 from ..netfilter.saved.routes import resolved, saved_hop_object, saved_route, saved_rule
 from .part import SavedFile
-from .parts.addresses import ADDRESSES, BROADCAST_ROUTES, INTERFACES, LOCAL_ROUTES
+from .parts.addresses import ADDR_FILE, ADDRESSES, BROADCAST_ROUTES, INTERFACES, LOCAL_ROUTES
 from .parts.neighbours import FDB, NEIGHBOURS, bounded
 from .parts.network import NETWORK, SYSCTLS, Network
 from .parts.sysctls import SYSCTL_FILE
+from .saved_links import addresses_in, local_routes, merged_links, with_likely_kinds
 
 
-def _file(name: str, command: str, convert: Callable[[Entry], object]) -> SavedFile:
-    return SavedFile(f"{name}.json", command, partial(read_entries, convert=convert))
+def _file(name: str, command: str, convert: Callable[[Entry], object], form: ip_text.TextForm) -> SavedFile:
+    return SavedFile(f"{name}.json", command, partial(read_entries, convert=convert, form=form))
 
 
-_LINKS = _file("ip-link", "ip -d -j link", saved_link)
-_ADDRESSES = _file("ip-addresses", "ip -d -j addr", saved_link)
-_ROUTES = _file("ip-route", "ip -d -j route show table all", saved_route)
-_RULES = {IPV4: _file("ip-rule", "ip -j rule", saved_rule), IPV6: _file("ip6-rule", "ip -6 -j rule", saved_rule)}
-_HOPS = _file("ip-nexthop", "ip -j nexthop", saved_hop_object)
-_PORTS = _file("bridge-link", "bridge -d -j link", saved_port)
-_ENTRIES = {NEIGHBOURS.key: _file("ip-neigh", "ip -j neigh", saved_neighbour),
-            FDB.key: _file("bridge-fdb", "bridge -j fdb", saved_fdb_entry)}
+_LINKS = _file("ip-link", "ip -d -j link", saved_link, ip_text.LINKS)
+_ADDRESSES = _file("ip-addresses", "ip -d -j addr", saved_link, ip_text.LINKS)
+_ROUTES = _file("ip-route", "ip -d -j route show table all", saved_route, ip_text.ROUTES)
+_RULES = {IPV4: _file("ip-rule", "ip -j rule", saved_rule, ip_text.RULES),
+          IPV6: _file("ip6-rule", "ip -6 -j rule", saved_rule, ip_text.RULES)}
+_HOPS = _file("ip-nexthop", "ip -j nexthop", saved_hop_object, ip_text.HOP_OBJECTS)
+_PORTS = _file("bridge-link", "bridge -d -j link", saved_port, ip_text.PORTS)
+_ENTRIES = {NEIGHBOURS.key: _file("ip-neigh", "ip -j neigh", saved_neighbour, ip_text.NEIGHBOURS),
+            FDB.key: _file("bridge-fdb", "bridge -j fdb", saved_fdb_entry, ip_text.FDB)}
 NETWORK_FILES = (_LINKS, _ADDRESSES, _ROUTES, *_RULES.values(), _HOPS, _PORTS, *_ENTRIES.values())
-#: The parts that :func:`network_facts` returns.
+#: The parts that :meth:`SavedNetwork.facts` returns.
 NETWORK_PARTS = (NETWORK, NEIGHBOURS, FDB, INTERFACES, ADDRESSES, LOCAL_ROUTES, BROADCAST_ROUTES)
+#: What stands for sysctls that were not saved.
+_PASSING = {**{f"net.ipv4.conf.all.{name}": "1" for name in LINK_SYSCTLS}, "net.ipv4.conf.all.rp_filter": "0",
+            "net.ipv6.conf.all.forwarding": "1", "net.bridge.bridge-nf-call-iptables": "1",
+            "net.bridge.bridge-nf-call-ip6tables": "1"}
+#: The tables of the rules that each node has.
+_USUAL_TABLES = {LOCAL_TABLE, MAIN_TABLE, 253}
 
 
-def network_facts(content: Callable[[SavedFile], Any], warnings: list[str]) -> dict[str, Any]:
-    """Return the parts that the files have, by key. ``content`` parses a file, or raises ``BackendError``."""
-    saved = _saved(content)
-    facts: dict[str, Any] = {key: entries for key, file in _ENTRIES.items()
-                             if saved[file] is not None and (entries := bounded(saved[file])) is not None}
-    if all(entries is None for entries in saved.values()):
+class SavedNetwork:
+    """``content`` parses a file, or raises ``BackendError``."""
+
+    def __init__(self, content: Callable[[SavedFile], Any]) -> None:
+        self._saved = saved = {file: _optional(content, file) for file in NETWORK_FILES}
+        self._is_empty = all(entries is None for entries in saved.values())
+        self._sysctls: Mapping[str, str] = _optional(content, SYSCTL_FILE) or {}
+        self._of_link: Sequence[SavedLink] = saved[_LINKS] or ()
+        self._of_address: Sequence[SavedLink] = saved[_ADDRESSES] or _optional(content, ADDR_FILE) or ()
+        self._rules = {family: saved[file] or [] for family, file in _RULES.items()}
+        objects = {hop.number: hop for hop in saved[_HOPS] or ()}
+        self._routes = {family: list(dict.fromkeys(resolved(route, objects) for route in saved[_ROUTES] or ()
+                                                   if route.family == family)) for family in FAMILIES}
+
+    def lacking_files(self) -> list[SavedFile]:
+        """Return the files without which a trace could miss a drop."""
+        entries = [*self._of_link, *self._of_address]
+        is_complete = {
+            _LINKS: any(entry.name == "lo" and entry.has_details for entry in entries),
+            _ADDRESSES: {"lo"} < {entry.name for entry in self._of_address if entry.has_addresses},
+            _ROUTES: {LOCAL_TABLE} < self._tables(IPV4) | self._tables(IPV6),
+            _RULES[IPV4]: bool(self._rules[IPV4]),
+            # Only in a complete list does a missing net.bridge mean that br_netfilter is not loaded.
+            SYSCTL_FILE: any(name.startswith("net.core.") for name in self._sysctls) and all(
+                f"net.ipv4.conf.all.{name}" in self._sysctls for name in LINK_SYSCTLS)}
+        return [file for file, complete in is_complete.items() if not complete]
+
+    def facts(self, warn: Callable[[str], None]) -> dict[str, Any]:
+        """Return the parts that the files have, by key."""
+        facts: dict[str, Any] = {key: entries for key, file in _ENTRIES.items() if self._saved[file] is not None
+                                 and (entries := bounded(set(self._saved[file]))) is not None}
+        if self._is_empty:
+            return facts
+        lacking, network = self.lacking_files(), self._network()
+        has_links = {"lo"} < {entry.name for entry in (*self._of_link, *self._of_address) if entry.is_of_whole_list}
+        is_usable = not lacking or (has_links and any(network.routes.values()))
+        if lacking:
+            warn(f"Routes and links are {'checked only in part' if is_usable else 'not checked'}, because the saved "
+                 "files lack the complete output of: "
+                 + "; ".join(f"{file.command} (NODE.{file.suffix})" for file in lacking))
+        return {**facts, NETWORK.key: network._asdict(), **self._address_facts(network)} if is_usable else facts
+
+    def _tables(self, family: str) -> set[int]:
+        return {route.table for route in self._routes[family]}
+
+    @cached_property
+    def _links(self) -> dict[str, Link]:
+        lacking, routes = self.lacking_files(), [*self._routes[IPV4], *self._routes[IPV6]]
+        links = merged_links(self._of_link, self._of_address, self._saved[_PORTS] or ())
+        if _ADDRESSES in lacking:
+            addresses = addresses_in(routes)
+            links = {name: link._replace(addresses=addresses.get(name, [])) for name, link in links.items()}
+        if _LINKS in lacking:
+            links = with_likely_kinds(links, routes, self._saved[_ENTRIES[FDB.key]] or ())
+        # The files are not saved at the same instant, and pods come and go.
+        for route in routes:
+            for name in route.interfaces:
+                links.setdefault(name, Link("", [], {}, others=("the unsaved state",)))
+        return links
+
+    def _network(self) -> Network:
+        sysctls = self._sysctls
+        if SYSCTL_FILE in self.lacking_files():
+            sysctls = {**_PASSING, "net.ipv4.conf.all.forwarding": sysctls.get("net.ipv4.ip_forward", "1"), **sysctls}
+        links = {name: link._replace(sysctls=_link_sysctls(name, sysctls), proxy_arp=_proxy_arp(name, sysctls))
+                 for name, link in self._links.items()}
+        notes, known = {}, {}
+        for family, routes in self._routes.items():
+            if file := self._needed_file(family, sysctls):
+                notes[family] = f"{family} routes are not checked without the output of {file.command} for that family"
+            elif len(routes) <= MOST_ROUTES:
+                known[family] = routes if LOCAL_TABLE in self._tables(family) else routes + local_routes(links, family)
+        if known.get(IPV6) and not self._rules[IPV6]:
+            notes[IPV6] = f"IPv6 routing rules are not checked without the output of {_RULES[IPV6].command}"
+        return Network(links, known, self._rules, {name: sysctls.get(name, "") for name in SYSCTLS}, notes)
+
+    def _needed_file(self, family: str, sysctls: Mapping[str, str]) -> SavedFile | None:
+        """Return a file without which the routes of a family would give false alarms."""
+        has_addresses = any((":" in text) == (family == IPV6)
+                            for link in self._links.values() for text in link.addresses)
+        is_off = sysctls.get("net.ipv6.conf.all.disable_ipv6") == "1" or "net.ipv6.conf.all.forwarding" not in sysctls
+        if family == IPV6 and is_off and not has_addresses:
+            return None
+        has_all_tables = LOCAL_TABLE in self._tables(family) and _ROUTES not in self.lacking_files()
+        if not has_all_tables and not self._main_table_suffices(family):
+            return _ROUTES
+        if not has_addresses:
+            return _ADDRESSES
+        if not self._rules[family] and self._tables(family) - _USUAL_TABLES:
+            return _RULES[family]
+        return None if f"net.{family}.conf.all.forwarding" in sysctls else SYSCTL_FILE
+
+    def _main_table_suffices(self, family: str) -> bool:
+        """Return whether a plain ``ip route`` is whole, and nothing points to other tables."""
+        routes = [route for route in self._routes[family] if route.table == MAIN_TABLE]
+        if len(routes) < 2 or not any(route.network.endswith("/0") for route in routes):
+            return False
+        if self._rules[family]:
+            return all(rule["table"] in _USUAL_TABLES for rule in self._rules[family] if rule["action"] == "lookup")
+        # VPNs and VRFs usually have a table of their own.
+        routed = {name for route in routes for name in route.interfaces}
+        return not any(link.kind in ("tun", "wireguard", "vrf") and link.up and name not in routed
+                       for name, link in self._links.items())
+
+    def _address_facts(self, network: Network) -> dict[str, Any]:
+        facts: dict[str, Any] = {INTERFACES.key: sorted(network.links)}
+        if len(network.routes) == len(FAMILIES):
+            facts[ADDRESSES.key] = sorted({parse_address(text.partition("/")[0]).text
+                                           for link in network.links.values() for text in link.addresses})
+        for part, kind in ((LOCAL_ROUTES, "local"), (BROADCAST_ROUTES, "broadcast")):
+            facts[part.key] = sorted({
+                LocalRoute(family, route.network.partition("/")[0], name)
+                for family, routes in {**self._routes, **network.routes}.items() for route in routes
+                if (route.table, route.type) == (LOCAL_TABLE, kind) and not route.network.endswith("/0")
+                for name in route.interfaces})
         return facts
-    if lacking := lacking_files(content):
-        warnings.append("Routes and links are not checked, because the saved files lack the complete output of: "
-                        + "; ".join(f"{file.command} (NODE.{file.suffix})" for file in lacking))
-        return facts
-    objects = {hop.number: hop for hop in saved[_HOPS] or ()}
-    routes = {family: [resolved(route, objects) for route in saved[_ROUTES] if route.family == family]
-              for family in FAMILIES}
-    network = _network(saved, routes, content(SYSCTL_FILE))
-    return {**facts, NETWORK.key: network._asdict(), **_address_facts(network, routes)}
 
 
 def _optional(content: Callable[[SavedFile], Any], file: SavedFile) -> Any:
@@ -64,76 +177,6 @@ def _optional(content: Callable[[SavedFile], Any], file: SavedFile) -> Any:
         return content(file)
     except BackendError:
         return None
-
-
-def _saved(content: Callable[[SavedFile], Any]) -> dict[SavedFile, Any]:
-    return {file: _optional(content, file) for file in NETWORK_FILES}
-
-
-def _network(saved: Mapping[SavedFile, Any], routes: Mapping[str, Sequence[Route]],
-             sysctls: Mapping[str, str]) -> Network:
-    links = _links(saved[_LINKS] or (), saved[_ADDRESSES], saved[_PORTS] or ())
-    # The files are not saved at the same instant, and pods come and go.
-    for route in (*routes[IPV4], *routes[IPV6]):
-        for name in route.interfaces:
-            links.setdefault(name, Link("", [], {}, others=("the unsaved state",)))
-    for name, link in links.items():
-        links[name] = link._replace(sysctls=_link_sysctls(name, sysctls), proxy_arp=_proxy_arp(name, sysctls))
-    rules = {family: saved[file] or [] for family, file in _RULES.items()}
-    notes, known = {}, {}
-    for family in FAMILIES:
-        if note := _missing_of_family(family, routes[family], rules[family], links, sysctls):
-            notes[family] = note
-        elif len(routes[family]) <= MOST_ROUTES:
-            known[family] = routes[family]
-    if known.get(IPV6) and not rules[IPV6]:
-        notes[IPV6] = f"IPv6 routing rules are not checked without the output of {_RULES[IPV6].command}"
-    return Network(links, known, rules, {name: sysctls.get(name, "") for name in SYSCTLS}, notes)
-
-
-def _address_facts(network: Network, routes: Mapping[str, Sequence[Route]]) -> dict[str, Any]:
-    facts: dict[str, Any] = {INTERFACES.key: sorted(network.links)}
-    if len(network.routes) == len(FAMILIES):
-        facts[ADDRESSES.key] = sorted({parse_address(text.partition("/")[0]).text
-                                       for link in network.links.values() for text in link.addresses})
-    for part, kind in ((LOCAL_ROUTES, "local"), (BROADCAST_ROUTES, "broadcast")):
-        facts[part.key] = sorted({
-            LocalRoute(family, route.network.partition("/")[0], name) for family in FAMILIES for route in routes[family]
-            if (route.table, route.type) == (LOCAL_TABLE, kind) and not route.network.endswith("/0")
-            for name in route.interfaces})
-    return facts
-
-
-def lacking_files(content: Callable[[SavedFile], Any]) -> list[SavedFile]:
-    """Return the files without which a trace could be wrong."""
-    saved, sysctls = _saved(content), _optional(content, SYSCTL_FILE) or {}
-    detailed = {entry.name for file in (_LINKS, _ADDRESSES) for entry in saved[file] or () if entry.has_details}
-    addresses = [entry for entry in saved[_ADDRESSES] or () if entry.has_addresses]
-    is_complete = {
-        _LINKS: "lo" in detailed,
-        _ADDRESSES: any(entry.name == "lo" for entry in addresses) and len(addresses) > 1,
-        _ROUTES: {LOCAL_TABLE} < {entry.route.table for entry in saved[_ROUTES] or ()},
-        _RULES[IPV4]: bool(saved[_RULES[IPV4]]),
-        # Only in a complete list does a missing net.bridge mean that br_netfilter is not loaded.
-        SYSCTL_FILE: any(name.startswith("net.core.") for name in sysctls) and all(
-            f"net.ipv4.conf.all.{name}" in sysctls for name in LINK_SYSCTLS)}
-    return [file for file, complete in is_complete.items() if not complete]
-
-
-def _links(of_link: Sequence[SavedLink], of_address: Sequence[SavedLink],
-           ports: Iterable[tuple[str, bool | None, str]]) -> dict[str, Link]:
-    entries = {entry.name: entry for entry in sorted([*of_address, *of_link], key=lambda entry: entry.has_details)}
-    addresses: dict[str, list[str]] = {}
-    for entry in of_address:
-        addresses.setdefault(entry.name, []).extend(entry.link.addresses)
-    links = {name: entry.link._replace(
-        addresses=list(dict.fromkeys(addresses.get(name, ()))), sysctls={},
-        peer_index=entries[entry.peer].link.ifindex if entry.peer in entries else entry.link.peer_index,
-        others=entry.link.others if entry.has_details else ("the unsaved state",)) for name, entry in entries.items()}
-    for name, hairpin, state in ports:
-        if name in links and links[name].hairpin is None and links[name].master:
-            links[name] = links[name]._replace(hairpin=hairpin, port_state=state)
-    return links
 
 
 def _link_sysctls(name: str, sysctls: Mapping[str, str]) -> dict[str, int]:
@@ -146,17 +189,3 @@ def _link_sysctls(name: str, sysctls: Mapping[str, str]) -> dict[str, int]:
 def _proxy_arp(name: str, sysctls: Mapping[str, str]) -> bool | None:
     value = sysctls.get(f"net.ipv4.conf.{name.replace('.', '/')}.proxy_arp")
     return None if value is None else value != "0"
-
-
-def _missing_of_family(family: str, routes: Sequence[Route], rules: Sequence[object], links: Mapping[str, Link],
-                       sysctls: Mapping[str, str]) -> str:
-    """Return why the routes of a family cannot be evaluated; empty if they can."""
-    has_addresses = any((":" in text) == (family == IPV6) for link in links.values() for text in link.addresses)
-    is_off = sysctls.get("net.ipv6.conf.all.disable_ipv6") == "1" or "net.ipv6.conf.all.forwarding" not in sysctls
-    tables = {route.table for route in routes}
-    if family == IPV6 and is_off and not has_addresses:
-        return ""
-    lacking = (_ROUTES if LOCAL_TABLE not in tables else _ADDRESSES if not has_addresses else
-               _RULES[family] if not rules and tables - {LOCAL_TABLE, MAIN_TABLE} else
-               SYSCTL_FILE if f"net.{family}.conf.all.forwarding" not in sysctls else None)
-    return f"{family} routes are not checked without the output of {lacking.command} for that family" if lacking else ""

@@ -101,6 +101,10 @@ class NodeState:
             tools.by_backend[name].check(dump, tables)
         return select_rules(tools, dumps, backend, allow_both)
 
+    def lacks_rules(self, _family: str) -> bool:
+        """Return whether tables that probably have rules of Kubernetes or the CNI were not saved."""
+        return False
+
     def all_sets(self) -> Mapping[str, CurrentSet]:
         """Return all ipsets."""
         return self._once("sets", self._read_sets)

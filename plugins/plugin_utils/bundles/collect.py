@@ -18,11 +18,11 @@ from urllib.parse import quote
 from ...module_utils.cluster.file import object_identity
 from ...module_utils.cluster.kept_fields import MARKER_KIND
 from ...module_utils.cluster.reduce import compress_items
+from ...module_utils.node_state.saved_names import COLLECTED
 from ..audit.collected import Collected, without_secrets
 from ..files import file_errors, write_private
 from ..report.results import results_folder
 from ..workloads.fields import kind_of, reduce_workload
-from .layouts import COLLECTED
 
 
 def keep_node(host: str, node: str, collected: Collected) -> None:

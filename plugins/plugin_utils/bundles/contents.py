@@ -16,10 +16,11 @@ import ansible.constants as C
 from ...module_utils.cluster.file import ClusterFileError
 from ...module_utils.files.content import InputFile
 from ...module_utils.messages import printable
+from ...module_utils.node_state.saved_names import UNKNOWN, split_name
 from ..files import once_per_run
 from ..vault import decrypted, decrypted_path
 from .archive import is_archive, is_hidden, unpack_archive
-from .layouts import LAYOUTS, OBJECTS, has_objects_name, is_bundle_archive, node_file
+from .layouts import LAYOUTS, OBJECTS, has_objects_name, is_bundle_archive
 
 _SIGNS = {tool: re.compile(rf"(?:^|(?<=/))(?:{layout.sign})$").search for tool, layout in LAYOUTS.items()}
 
@@ -51,16 +52,25 @@ def members_of(source: str) -> list[Member]:
 def _member(source: str, name: str, path: str, tops: Mapping[str, str]) -> Member | None:
     file = InputFile(path, printable(os.path.join(source, name)))
     top = next((name[:found.end()] for found in re.finditer("^|/", name) if name[:found.end()] in tops), None)
-    if path and (found := node_file(name)) and (top is None or name.count("/", len(top)) < 2):
-        return Member(file, found["part"], found["node"])
     if top is None:
-        return Member(file, OBJECTS if path and has_objects_name(name) else "")
+        return _of_node(file, name) or Member(file, OBJECTS if path and has_objects_name(name) else "")
     inner, bundle = name[len(top):], printable(os.path.join(source, top).rstrip("/"))
     for part, pattern in LAYOUTS[tops[top]].parts.items():
         if found := re.fullmatch(pattern, inner):
             return Member(file, part if path else "", found.groupdict().get("node") or "", bundle)
     # Users add what a bundle lacks to its top directory.
+    if inner.count("/") < 2 and (member := _of_node(file, name, only_documented=True)):
+        return member
     return Member(file, OBJECTS, "", bundle) if path and "/" not in inner and has_objects_name(inner) else None
+
+
+def _of_node(file: InputFile, name: str, only_documented: bool = False) -> Member | None:
+    """``only_documented``: a bundle has files such as ``ipv4_route``, whose names begin with no node."""
+    parts = split_name(os.path.basename(name), only_documented) if file.path else None
+    if parts is None:
+        return None
+    suffix = parts.suffix_for(decrypted(file).path)
+    return None if suffix == UNKNOWN else Member(file, suffix, parts.node)
 
 
 def files_below(top: str) -> Iterator[str]:

@@ -9,12 +9,10 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
-from ...module_utils.node_state.from_files import COMMANDS, ENDINGS
+from ...module_utils.node_state.saved_names import split_name
 
-#: What a file can have besides the parts of a node in ``node_state/from_files.py``.
+#: What a file can have besides the parts of a node in ``node_state/saved_names.py``.
 OBJECTS, HOSTNAME, ADDRESSES = "objects", "hostname", "addresses"
-#: The suffix of a node in an archive of the playbook ``collect``.
-COLLECTED = "nodenet-state"
 _CALICO = r"(?:ippool|bgpconfiguration|felixconfiguration|clusterinformation)s\.crd\.projectcalico\.org"
 _RUN = r"host-collectors/(?:(?P<node>[^/]+)/)?run-host/"
 _NODE = r"nodes/(?P<node>[^/]+)/"
@@ -36,6 +34,10 @@ LAYOUTS = {
         "ip6tables-save": _SOS + r"ip6tables_(?:-t_\w+_-nvL|-vnxL)",
         "nft": _SOS + r"nft_(?:-a_)?list_ruleset", "sysctl": r"sos_commands/kernel/sysctl_-a",
         "ipvsadm-save": r"sos_commands/ipvs/ipvsadm_-Ln", "ip-addr": _SOS + r"ip_-o_addr",
+        "ip-addresses.json": _SOS + r"ip_-d_address", "ip-link.json": _SOS + r"ip_-s_-d_link",
+        "ip-route.json": _SOS + r"ip_(?:-6_)?route_show_table_all", "ip-rule.json": _SOS + r"ip_-4_rule(?:_list)?",
+        "ip6-rule.json": _SOS + r"ip_-6_rule(?:_list)?", "ip-neigh.json": _SOS + r"ip_-s_-s_neigh_show",
+        "bridge-fdb.json": _SOS + r"bridge_-s_-s_-d_-t_fdb_show",
         OBJECTS: r"sos_commands/kubernetes/.*_get_-o_json_(?:[^/]*_)?(?:node|service|endpointslice|pod|configmap)s"}),
     "troubleshoot.sh": Layout(r"(?:cluster-resources|host-collectors)/.*", {
         HOSTNAME: r"host-collectors/system/hostos_info\.json",
@@ -49,6 +51,8 @@ LAYOUTS = {
         HOSTNAME: r"systeminfo/hostname", "iptables-save": r"networking/iptablessave",
         "ip6tables-save": r"networking/ip6tablessave", "nft": r"networking/nft_ruleset",
         "ipvsadm-save": r"networking/ipvsadm", "ip-addr": r"networking/ipaddrshow",
+        "ip-route.json": r"networking/iproute", "ip-rule.json": r"networking/iprule",
+        "ip6-rule.json": r"networking/ipv6rule", "ip-neigh.json": r"networking/ipneighbour",
         "sysctl": r"systeminfo/sysctla", OBJECTS: r"\w+/kubectl/(?:nodes\.json|cluster-info_dump)"}),
     "calicoctl node diags": Layout(r"ipv4_tables|ipv4_route", {
         HOSTNAME: r"hostname", "iptables-save": r"ipv4_tables", "ip6tables-save": r"ipv6_tables",
@@ -70,12 +74,12 @@ is_bundle_archive = re.compile(
     r"(?:^|/)(?:(?:sosreport|sos-collector|support-bundle|diags|calico-diagnostics|inspection-report)[^/]*"
     r"|[^/]*-\d{4}-\d\d-\d\d_\d\d_\d\d_\d\d)\.(?:tar|tgz|tar\.(?:gz|xz|bz2)|zip)$").search
 has_objects_name = re.compile(r"\.(?:json|jsonl|ndjson|ya?ml|txt)(?:\.gz)?$", re.IGNORECASE).search
-node_file = re.compile(rf"(?:^|/)(?P<node>[^/]+)\.(?P<part>{'|'.join([*COMMANDS, COLLECTED])})"
-                       rf"(?:{'|'.join(map(re.escape, ENDINGS))})$").search
 _is_of_layout = re.compile("(?:^|/)(?:{})$".format("|".join(
     pattern.replace("?P<node>", "") for layout in LAYOUTS.values() for pattern in layout.parts.values()))).search
 
 
 def may_be_needed(name: str) -> bool:
     """Return whether a file of an archive has to be unpacked. Its layout is known only at the end."""
-    return bool(_is_of_layout(name) or node_file(name) or (has_objects_name(name) and not name.endswith("/logs.txt")))
+    if has_objects_name(name) and not name.endswith("/logs.txt"):
+        return True
+    return bool(_is_of_layout(name) or split_name(name.rpartition("/")[2]))

@@ -15,7 +15,15 @@ import ansible.constants as C
 from ...module_utils.cluster.file import ClusterFileError
 from ...module_utils.files.content import InputError, InputFile, read_text
 from ...module_utils.node_state.from_capture import CapturedState
-from ...module_utils.node_state.from_files import COMMANDS, NodeFiles, SavedState, find_node_files
+from ...module_utils.node_state.from_files import SavedState
+from ...module_utils.node_state.saved_names import (
+    COLLECTED,
+    COMMANDS,
+    UNKNOWN,
+    NodeFiles,
+    find_node_files,
+    is_named_after,
+)
 from ...module_utils.node_state.state import NodeState
 from ..audit.collected import read_collected
 from ..cluster.nodes import describe_nodes, internal_ip
@@ -23,7 +31,7 @@ from ..cluster.sources import objects_in
 from ..files import once_per_run
 from ..vault import decrypted
 from .contents import Member, has_members, members_of
-from .layouts import ADDRESSES, COLLECTED, HOSTNAME, OBJECTS
+from .layouts import ADDRESSES, HOSTNAME, OBJECTS
 
 _in_export = re.compile(r"(?:^|/)(?:cluster-scoped-resources|namespaces)/").search
 
@@ -46,28 +54,44 @@ class SavedNode(NamedTuple):
         """Return the state. Raises ``ValueError`` and ``NetfilterError``."""
         if self.collected:
             return CapturedState(read_collected(self.collected).states[-1])
-        return SavedState(self.path, self.files, self.bundle)
+        return SavedState(self.path, self.files, self.bundle, skips_bad_files=True)
 
 
 def find_node(source: str, node: str) -> SavedNode:
     """Return the files of a node, which may be none. Raises ``ClusterFileError``."""
     path = os.path.join(source, node)
-    files = find_node_files(path)
-    if files or not os.path.exists(source):
-        return SavedNode(path, {part: list(map(decrypted, of_part)) for part, of_part in files.items()})
+    files = find_node_files(path, decrypted)
+    if any(map(_has_rules, files)) or not os.path.exists(source):
+        return SavedNode(path, files)
     if not has_members(source):
         raise ClusterFileError(f"saves: {source} is neither a directory nor a tar or zip archive")
     nodes, has_bundle = _nodes(source)
     # A host name can have a domain that the Node lacks, or the reverse.
-    members = nodes.get(node) or [one for name, found in nodes.items() for one in found
-                                  if one.bundle and (name.startswith(f"{node}.") or node.startswith(f"{name}."))]
-    members = [one for one in members if not one.bundle] or members
-    places = sorted({one.bundle or os.path.dirname(one.file.title) for one in members})
+    bundled = [member for member in nodes.get(node, ()) if member.bundle] or [
+        member for name, members in nodes.items() for member in members
+        if member.bundle and (name.startswith(f"{node}.") or node.startswith(f"{name}."))]
+    own = _by_part(node, [member for member in nodes.get(node, ()) if not member.bundle]) or files
+    if any(map(_has_rules, own)):
+        return SavedNode(path, own)
+    if not bundled:
+        return SavedNode(path, own, source if has_bundle else "")
+    # Users add what a bundle lacks.
+    added = {part: of_part for part, of_part in own.items() if part != UNKNOWN}
+    return SavedNode(path, {**_by_part(node, bundled), **added}, bundled[0].bundle)
+
+
+def _has_rules(part: str) -> bool:
+    return part == COLLECTED or part.startswith(("iptables", "nft"))
+
+
+def _by_part(node: str, members: Sequence[Member]) -> NodeFiles:
+    places = sorted({member.bundle or os.path.dirname(member.file.title) for member in members})
     if len(places) > 1:
         raise ClusterFileError(f"saves: {places[0]} and {places[1]} both have files of {node}. Use one of them")
-    return SavedNode(path, {part: [decrypted(one.file) for one in members if one.part == part]
-                            for part in {one.part for one in members}},
-                     members[0].bundle if members else source * has_bundle)
+    files: dict[str, list[InputFile]] = {}
+    for member in members:
+        files.setdefault(member.part, []).append(member.file if member.part == UNKNOWN else decrypted(member.file))
+    return files
 
 
 def saved_nodes(source: str) -> list[str]:
@@ -85,9 +109,24 @@ def _nodes(source: str) -> tuple[dict[str, list[Member]], bool]:
         nodes: dict[str, list[Member]] = {}
         for one in parts:
             nodes.setdefault(one.node or hosts[one.bundle], []).append(one)
+        _add_unknown(nodes, members)
         return nodes, any(one.bundle for one in members) or (not nodes and _is_export(source, members))
 
     return once_per_run(C.DEFAULT_LOCAL_TMP, "nodes", [source], index)
+
+
+def _add_unknown(nodes: dict[str, list[Member]], members: Sequence[Member]) -> None:
+    """Add the files that are beside those of a node and have its name, so that a warning names them."""
+    by_folder: dict[str, set[str]] = {}
+    for member in members:
+        if member.node and not member.bundle:
+            by_folder.setdefault(os.path.dirname(member.file.title), set()).add(member.node)
+    for member in members:
+        folder, name = os.path.split(member.file.title)
+        if not member.node and not member.bundle:
+            owners = [node for node in by_folder.get(folder, ()) if is_named_after(node, name)]
+            if owners:
+                nodes[max(owners, key=len)].append(member._replace(part=UNKNOWN))
 
 
 def _is_export(source: str, members: Sequence[Member]) -> bool:

@@ -20,6 +20,13 @@ from ...module_utils.messages import one_line, short_repr
 _PATHS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
 
 
+class _Loader(yaml.SafeLoader):
+    """Reads the scalars ``=`` and ``<<`` as texts. They can be arguments of a credential plugin."""
+
+    yaml_constructors = {**yaml.SafeLoader.yaml_constructors, **{
+        f"tag:yaml.org,2002:{name}": yaml.SafeLoader.construct_yaml_str for name in ("value", "merge")}}
+
+
 class KubeContext(NamedTuple):
     """The entries that a context names. Paths are absolute."""
 
@@ -124,7 +131,7 @@ def _configs(source: str | Mapping[str, Any], title: str) -> Iterator[tuple[str,
 
 def _parse(text: str, title: str) -> Any:
     try:
-        return yaml.safe_load(text) or {}
+        return yaml.load(text, _Loader) or {}
     except (yaml.YAMLError, ValueError, KeyError, RecursionError) as error:
         # The parser's message shows the line. For an unclosed quote, the context is where it begins.
         mark = getattr(error, "context_mark", None) or getattr(error, "problem_mark", None)

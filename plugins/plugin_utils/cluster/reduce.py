@@ -23,9 +23,10 @@ from ...module_utils.cluster.reduce import compress_items, is_proxy_config, redu
 from ...module_utils.messages import one_line
 from ..files import once_per_run, sha256_in_name, sha256_of, write_private
 from ..vault import decrypted_path
-from .file import no_garbage_collection, parse_yaml
+from .file import no_garbage_collection
 from .pod_names import beside_snapshot, pod_names, read_pod_names, write_pod_names
 from .sources import find_files, load_cluster
+from .yaml_documents import parse_yaml
 
 #: Follows the path of a reduced file.
 _NAMES = ".pods"

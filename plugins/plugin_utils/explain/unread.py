@@ -16,7 +16,7 @@ from ...module_utils.netfilter.errors import BackendError, NetfilterError
 from ...module_utils.netfilter.kernel.iptables import base_name
 from ...module_utils.netfilter.rules.save_format import Dump
 from ...module_utils.netfilter.saved.tools import legacy_advice
-from ...module_utils.node_state.from_files import SavedState
+from ...module_utils.node_state.from_files import SavedState, unsaved_tables
 from ...module_utils.node_state.parts.host import LEGACY_TABLES
 from ...module_utils.node_state.parts.network import NETWORK
 from ...module_utils.node_state.parts.nft_tables import NFT_TABLES, RULESET_FILE
@@ -57,13 +57,14 @@ def _unsaved_rules(state: SavedState, family: str) -> list[str]:
     """Return the commands whose output is needed."""
     dumps, commands = _dumps(state, family), []
     # The file is empty on a node without rules in iptables.
-    if not dumps and not state.has_file(f"{base_name(family)}-save"):
+    if unsaved_tables(state, family) or not (dumps or state.has_file(f"{base_name(family)}-save")):
         commands.append(f"{base_name(family)}-save")
     elif len(dumps) == 1 and legacy_advice(dumps[0], family):
         commands.append(f"{base_name(family)}-legacy-save")
     if not state.has(NFT_TABLES):
         commands.append(RULESET_FILE.command)
-    return commands
+    damaged = [suffix for suffix, (_reason, is_damaged) in state.skipped_files.items() if is_damaged]
+    return list(dict.fromkeys([*commands, *(suffix for suffix in damaged if suffix.startswith(base_name(family)))]))
 
 
 def _unreadable_tables(view: NodeView) -> list[str]:

@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import merge_backends
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import legacy_advice
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
+from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
 from support.builders import service
 from support.saved_forms import EDITS, ENCODINGS, PACKINGS, SURROUNDINGS, pack_files
@@ -134,9 +135,26 @@ def test_a_refusal_names_file_line_cause_and_command(tmp_path, suffix, text, lin
 
 
 def test_a_file_with_a_similar_name_is_named(tmp_path):
-    pack_files(tmp_path, {"n1-iptables.log": SAVE, "n10.iptables-save": SAVE})
-    with pytest.raises(BackendError, match=r"These files were not read: n1-iptables.log$"):
+    pack_files(tmp_path, {"n1-firewall.log": SAVE, "n10.iptables-save": SAVE})
+    with pytest.raises(BackendError, match=r"These files were not read: n1-firewall.log$"):
         SavedState(str(tmp_path / "n1")).dumps("ipv4")
+
+
+@pytest.mark.parametrize("packing", ["", ".zip"])
+@pytest.mark.parametrize(("name", "suffix", "text"), [
+    ("n1-iptables.log", "iptables-save", SAVE), ("n1_iptables_-t_filter_-S.txt", "iptables-save", COMMANDS),
+    ("n1.rules.v4", "iptables-save", SAVE), ("n1.nft-list-ruleset.txt", "nft", LISTING),
+    ("n1.ipset", "ipset-save", SETS)], ids=range(5))
+def test_usual_names_are_read_but_not_those_of_other_nodes(tmp_path, packing, name, suffix, text):
+    others = dict.fromkeys(("n1-b.iptables-save", "n1.example.org.nft", "n1-b-notes.txt", "n1.notes.txt"), "other")
+    state = find_node(pack_files(tmp_path / "saves", {name: text, **others}, packing), "n1").state()
+    assert READ[suffix](state)
+    assert state.warnings[0].startswith("These files were not read: n1.notes.txt. ")
+
+
+def test_objects_with_the_name_of_a_command_are_objects(tmp_path):
+    files = {"web-routes.json": json.dumps([service()]), "n1-routes.json": '[{"dst": "default", "flags": []}]'}
+    assert load(pack_files(tmp_path / "c", files)) == ([service()], "")
 
 
 @pytest.mark.parametrize("typed", [1.30, "1.3", "1.30.2", "v1.30", "v1.30.2+k3s1", "v1.30.4-eks-a737599"])

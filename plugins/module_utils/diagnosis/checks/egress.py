@@ -167,4 +167,5 @@ def _unrouted_pod(network: PodNetwork, address: Ranges, pod: Pod) -> Cause | Non
     return None if has_route or pod.is_host_network else network.cni.foreign_pod_cause(network, pod.title, address[0])
 
 
-CHECK = Check("pods to the outside", [NETWORK], of_family=_of_family, of_hop=_of_hop, needs_services=False)
+CHECK = Check("pods to the outside", [NETWORK], of_family=_of_family, of_hop=_of_hop, needs_services=False,
+              needs_all_rules=True)

@@ -88,4 +88,4 @@ def _packets(source: Ranges, interface: Ranges, destination: Ranges) -> Packets:
 
 
 CHECK = Check("the chains of Calico", of_family=_of_family, applies=lambda view: bool(calico_tables(view)),
-              needs_pod_routes=False, needs_services=False)
+              needs_pod_routes=False, needs_services=False, needs_all_rules=True)

@@ -103,4 +103,5 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
                     fix="Check address, port and protocol. If a host has this address, narrow the advertised range")
 
 
-CHECK = Check("Felix", of_family=_of_family, of_hop=_of_hop, needs_pod_routes=False, needs_services=False)
+CHECK = Check("Felix", of_family=_of_family, of_hop=_of_hop, needs_pod_routes=False, needs_services=False,
+              needs_all_rules=True)

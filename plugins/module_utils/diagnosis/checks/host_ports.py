@@ -235,7 +235,8 @@ def _has_outlived_idle_flows(view: NodeView, pod: Pod) -> bool:
     return view.workloads.read_at - pod.changed > max(map(int, timeouts)) + SETTLING_SECONDS
 
 
-CHECK = Check("host ports", of_family=_of_family, of_hop=_of_hop, needs_pod_routes=False, needs_services=False)
+CHECK = Check("host ports", of_family=_of_family, of_hop=_of_hop, needs_pod_routes=False, needs_services=False,
+              needs_all_rules=True)
 FLOWS_CHECK = Check("UDP flows of host ports", [UDP_FLOWS], of_family=lambda view: findings_of(_stale_flows(view)),
                     of_hop=lambda hop: causes_on_hop(hop, _stale_flows(hop.view)),
                     applies=lambda view: any(mapping.protocol == "udp" for mapping in _mappings(view)),

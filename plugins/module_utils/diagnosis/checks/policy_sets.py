@@ -172,4 +172,4 @@ def _with_member(view: NodeView, policy_set: _PolicySet, address: str) -> RuleSe
 
 
 CHECK = Check("the sets of policies", of_family=_of_family, of_hop=_of_hop, needs_pod_routes=False,
-              needs_services=False)
+              needs_services=False, needs_all_rules=True)

@@ -24,7 +24,7 @@ from ..cause import FAILS, UNCERTAIN, UNKNOWN, Cause
 from ..check import Check, Hop
 from ..drops import BLOCKED
 from ..judge import judge
-from ..networks.cni import IPIP, TUNNEL_TITLES, WIREGUARD
+from ..networks.cni import IPIP, TUNNEL_TITLES, VXLAN, WIREGUARD
 from ..pod_network.facts import FIREWALL_FAULTS, MOST, POD_NETWORK_RISK, Fault, Tunnel
 from ..pod_network.network import PodNetwork, has_routes
 from ..pod_network.peer_route import PeerRoute
@@ -153,6 +153,9 @@ def _channels(network: PodNetwork, routes: Iterable[PeerRoute]) -> dict[_Channel
         if to_peer.tunnel is None or (to_peer.cause and to_peer.outer):
             continue
         if to_peer.tunnel.kind == WIREGUARD and not to_peer.outer:
+            continue
+        # Saved links without details lack the port.
+        if to_peer.tunnel.kind == VXLAN and not to_peer.tunnel.port:
             continue
         known = to_peer.outer or network.published(to_peer.peer).address
         outer = known or view.cluster.nodes[to_peer.peer].node_ips.get(view.family, "")

@@ -60,6 +60,8 @@ class Iptables:
 
     #: How many tables this process has changed. With nft, each change of a table is one transaction.
     transactions = 0
+    #: The tables that saved files lack, although the node may have them.
+    unsaved_tables: Sequence[str] = ()
 
     def __init__(self, family: str, backend: str, paths: tuple[str, str, str | None], version: tuple[int, ...],
                  lock_timeout: int) -> None:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds the entries in a saved output of ``ip -j`` or ``bridge -j``, and checks the types of their fields."""
+"""Finds the entries in a saved output of ``ip`` or ``bridge``, and checks the types of their fields."""
 
 from __future__ import annotations
 
@@ -14,9 +14,11 @@ from typing import Any, TypeVar
 from ...files.content import InputError
 from ...files.terminal import is_terminal_line
 from ...messages import short_repr
+from .ip_text import TextForm, text_entries, without_colours
 
 _Value = TypeVar("_Value")
 _start = re.compile(r"[ \t]*\[\s*[{\]]").match
+_has_json = re.compile(r"(?m)^[ \t]*\[\s*[{\]]").search
 
 
 class Entry:
@@ -105,11 +107,16 @@ def _without_zones(text: str) -> str:
     return text
 
 
-def read_entries(text: str, skipped: list[int], convert: Callable[[Entry], _Value | None]) -> list[_Value] | None:
+def read_entries(text: str, skipped: list[int], convert: Callable[[Entry], _Value | None],
+                 form: TextForm) -> list[_Value] | None:
     """Return the converted entries, also of several outputs in one file; None if the file has no output.
 
-    ``skipped`` receives the numbers of the lines with prompts. Raises ``InputError``.
+    ``form``: the output without ``-j``. ``skipped`` receives the lines with prompts. Raises ``InputError``.
     """
+    text = without_colours(text)
+    if not _has_json(text):
+        values = [convert(Entry(fields, f"line {number}")) for number, fields in text_entries(text, skipped, form)]
+        return [value for value in values if value is not None] if values else None
     outputs = list(_outputs(text, skipped))
     entries = (Entry(fields, f"entry {number}") for output in outputs for number, fields in enumerate(output, 1)
                if fields != {})

@@ -16,18 +16,21 @@ class SavedLink(NamedTuple):
     """An entry of ``ip link`` or ``ip addr``."""
 
     name: str
-    #: Without sysctls. Without details, its kind is unknown.
+    #: Without sysctls. Without details, its kind is only the most likely one.
     link: Link
     #: The other end of a veth, if it is in the same namespace.
     peer: str
     has_details: bool
     has_addresses: bool
+    #: False for ``ip -o addr`` and ``ip -4 addr``, which leave out the links without an address.
+    is_of_whole_list: bool
 
 
 def saved_link(entry: Entry) -> SavedLink:
     """Convert an entry of ``ip -j link`` or ``ip -j addr``."""
     name, info, flags = entry.text("ifname", None), entry.part("linkinfo"), entry.words("flags")
-    kind, data = info.text("info_kind"), info.part("info_data")
+    has_details, data = "promiscuity" in entry, info.part("info_data")
+    kind = info.text("info_kind") if has_details else _likely_kind(entry)
     parent = "" if entry.fields.get("link") is None else entry.text("link")
     addresses = [address.network("local", "prefixlen") for address in entry.parts("addr_info")
                  if address.text("family") in ("inet", "inet6")]
@@ -37,7 +40,8 @@ def saved_link(entry: Entry) -> SavedLink:
                               if data.flag(key)),
         up="UP" in flags if "flags" in entry else None, carrier="LOWER_UP" in flags if "flags" in entry else None,
         mtu=entry.number("mtu"), mac=entry.mac("address"), lower="" if kind in PAIRS else parent,
-        peer_index=entry.number("link_index") if kind in PAIRS else 0, promiscuous=bool(entry.number("promiscuity")),
+        peer_index=entry.number("link_index") if kind in PAIRS else 0,
+        promiscuous=bool(entry.number("promiscuity")) if has_details else None,
         others=("the XDP program",) if "xdp" in entry else ())
     if info.text("info_slave_kind") == "bridge":
         _name, hairpin, state = saved_port(info.part("info_slave_data"), name)
@@ -48,7 +52,20 @@ def saved_link(entry: Entry) -> SavedLink:
     if kind == "vxlan":
         link = link._replace(port=data.number("port"), vni=data.number("id"), learning=data.flag("learning"),
                              lower="" if "link_netnsid" in entry else data.text("link"))
-    return SavedLink(name, link, parent if kind in PAIRS else "", "promiscuity" in entry, "addr_info" in entry)
+    return SavedLink(name, link, parent if kind in PAIRS else "", has_details, "addr_info" in entry,
+                     "link_type" in entry)
+
+
+def _likely_kind(entry: Entry) -> str:
+    if "link_index" in entry:
+        return "veth"
+    if "MASTER" in entry.words("flags"):
+        return "vrf" if "NOARP" in entry.words("flags") else "bond"
+    if entry.text("link_type") == "none":
+        return "wireguard" if "wg" in entry.text("ifname") or "wireguard" in entry.text("ifname") else "tun"
+    if entry.text("link_type") == "ipip":
+        return "ipip"
+    return "vlan" if entry.fields.get("link") else ""
 
 
 def saved_port(entry: Entry, name: str | None = None) -> tuple[str, bool | None, str]:

@@ -9,11 +9,12 @@ import re
 from collections.abc import Iterator
 
 from ...files import limits
-from ...files.content import InputError
+from ...files.content import IncompleteOutput, InputError
 from ...files.terminal import is_terminal_line
 from ...messages import one_line, short_repr
 from ..nftables.spelling import duration
 from .nftables_json import listing_of_json
+from .nftables_values import usual_elements, usual_rule
 
 _MIXED_WARNING = re.compile(r"# Warning: table \S{1,9} \S{1,256} is managed by iptables-nft, do not touch!\n")
 _REMARK = re.compile(r" # (?:handle \d+(?: progname .*)?|progname .*|count \d+)$")
@@ -21,22 +22,9 @@ _table = re.compile(r"table ((?:ip6?|inet|arp|bridge|netdev) \S+) \{").fullmatch
 _is_object = re.compile(r"(?:ct )?\w+ \S+ \{").fullmatch
 _is_content = re.compile(r"(?:table|chain|set|map|add|insert|define|include) |\}").match
 _json = re.compile(r'\{\s*"nftables"\s*:').search
-
-_PROTOCOLS = {"1": "icmp", "6": "tcp", "17": "udp", "58": "ipv6-icmp", "132": "sctp"}
-#: The names of values that ``nft -n`` prints as numbers.
-_NAMES = {
-    "meta l4proto": _PROTOCOLS, "ip protocol": _PROTOCOLS, "ip6 nexthdr": _PROTOCOLS,
-    "meta nfproto": {"2": "ipv4", "10": "ipv6"},
-    "meta protocol": {"0x0800": "ip", "0x86dd": "ip6"}, "ether type": {"0x0800": "ip", "0x86dd": "ip6"},
-    "meta pkttype": {"0": "host", "1": "broadcast", "2": "multicast", "3": "other"},
-    "ct state": {"0x1": "invalid", "0x2": "established", "0x4": "related", "0x8": "new", "0x40": "untracked"},
-    "ct status": {"0x2": "seen-reply", "0x4": "assured", "0x8": "confirmed", "0x10": "snat", "0x20": "dnat"},
-    "ct direction": {"0": "original", "1": "reply"},
-    **{f"{key} type": {"1": "unicast", "2": "local", "3": "broadcast", "4": "anycast", "5": "multicast"}
-       for key in ("addr", "iif", "oif")},
-}
-_NUMERIC = re.compile(rf'"[^"]*"|({"|".join(_NAMES)})( (?:[!=]=? |vmap )?(?:\d[\w,]*|\{{[^{{}}]*\}}))')
-_NUMBER = re.compile(r"(?<=[ ,])\d\w*(?=[ ,]|$)")
+#: Rules that let packets pass because of a set, or stop all others.
+_ALLOWING = re.compile(r"(?:!= |map )@([\w./-]+)|(?<!add )(?<!update )@([\w./-]+)(?=[^\n]{0,500} accept\b)")
+_SET = re.compile(r"(?m)^\t(?:set|map) (\S+) \{\n(?:\t\t.*\n)*\t\}\n")
 
 
 def read_nftables(text: str, skipped: list[int]) -> dict[str, str]:
@@ -70,14 +58,14 @@ def read_nftables(text: str, skipped: list[int]) -> dict[str, str]:
         elif line.startswith(("type ", "typeof ")):
             types = line.partition(" ")[2].partition(" : ")[0].split(" . ")
         else:
-            line = _named_elements(line, types) if line.startswith("elements = { ") else _NUMERIC.sub(_named, line)
+            line = usual_elements(line, types) if line.startswith("elements = { ") else usual_rule(line)
         current.append("\t" * depth + line)
         depth += line[-1] == "{"
         if depth > limits.NESTING:
             raise InputError(f"more than {limits.NESTING} levels are nested", number)
     if depth:
         raise InputError(f"the file ends inside the table {one_line(list(tables)[-1])}, so it is incomplete", number)
-    return {name: "\n".join([*lines, ""]) for name, lines in tables.items()}
+    return _without_terse_sets({name: "\n".join([*lines, ""]) for name, lines in tables.items()})
 
 
 def _statements(text: str) -> Iterator[tuple[int, str]]:
@@ -97,15 +85,19 @@ def _statements(text: str) -> Iterator[tuple[int, str]]:
             parts = []
 
 
-def _named(found: re.Match[str]) -> str:
-    if found[1] is None:
-        return found[0]
-    return found[1] + _NUMBER.sub(lambda one: _NAMES[found[1]].get(one[0], one[0]), found[2])
+def _without_terse_sets(listings: dict[str, str]) -> dict[str, str]:
+    """Handle the output of ``nft -t``. Its only sign is that no set has elements. Raises ``IncompleteOutput``."""
+    if any("\telements = " in listing for listing in listings.values()):
+        return listings
+    for name, listing in listings.items():
+        if name.endswith((" kube-proxy", " calico")) and re.search(r"\t(?:chain service-\w{8}-\S+/|set \S+this-host )",
+                                                                   listing):
+            raise IncompleteOutput("shows no elements of sets and maps, like the output of nft -t")
+    return {name: listing if name.endswith((" kube-proxy", " calico")) else _without_allow_lists(listing)
+            for name, listing in listings.items()}
 
 
-def _named_elements(line: str, types: list[str]) -> str:
-    for position, name in enumerate(types[:16]):
-        if name in ("inet_proto", "meta l4proto"):
-            line = re.sub(rf"([{{,] (?:[^\s,]+ \. ){{{position}}})(\d+)(?=[ ,])",
-                          lambda one: one[1] + _PROTOCOLS.get(one[2], one[2]), line)
-    return line
+def _without_allow_lists(listing: str) -> str:
+    """Remove the sets whose missing elements would look like an outage. A trace then says that they are unknown."""
+    names = {name for pair in _ALLOWING.findall(listing) for name in pair}
+    return _SET.sub(lambda match: "" if match[1] in names else match[0], listing)

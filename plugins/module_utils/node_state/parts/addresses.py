@@ -5,12 +5,15 @@
 
 from __future__ import annotations
 
-import re
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from functools import partial
+from typing import Any
 
-from ...files.content import InputError
 from ...netfilter.kernel import interfaces
 from ...netfilter.kernel.interfaces import LocalRoute
+from ...netfilter.saved.ip_json import read_entries
+from ...netfilter.saved.ip_text import LINKS
+from ...netfilter.saved.links import SavedLink, saved_link
 from ..part import Part, SavedFile
 
 
@@ -18,31 +21,23 @@ def _routes(routes: Any) -> list[LocalRoute]:
     return [LocalRoute(*route) for route in routes]
 
 
-class _Listing(NamedTuple):
-    """The output of ``ip addr``."""
-
-    addresses: dict[str, list[str]]
-    #: False if interfaces can be missing, as with ``-o``, ``-4`` or ``show NAME``.
-    is_complete: bool
+def _names(entries: Sequence[SavedLink]) -> list[str] | None:
+    """Return None if interfaces can be missing, as with ``-o``, ``-4`` or ``show NAME``."""
+    names = {entry.name for entry in entries if entry.is_of_whole_list}
+    return sorted(names) if {"lo"} < names else None
 
 
-def _parse_ip_addr(text: str, _skipped: list[int]) -> _Listing:
-    links: dict[str, list[str]] = {}
-    current: list[str] = []
-    for name, address in re.findall(r"(?m)^ *\d+: ([^\s:@]+)| inet6? ([0-9a-f.:]+)", text):
-        if name:
-            current = links.setdefault(name, [])
-        else:
-            current.append(address)
-    if not links:
-        raise InputError("has no interface")
-    return _Listing(links, " link/loopback " in text and " link/ether " in text)
+def _by_link(entries: Sequence[SavedLink]) -> dict[str, list[str]]:
+    addresses: dict[str, list[str]] = {}
+    for entry in entries:
+        addresses.setdefault(entry.name, []).extend(text.partition("/")[0] for text in entry.link.addresses)
+    return addresses
 
 
-_FILE = SavedFile("ip-addr", "ip addr", _parse_ip_addr)
+ADDR_FILE = SavedFile("ip-addr", "ip addr", partial(read_entries, convert=saved_link, form=LINKS))
 INTERFACES: Part[list[str]] = Part(
     "interfaces", "interfaces", read=lambda _node: sorted(interfaces.interfaces()), from_json=list, unknown=[],
-    files=[_FILE], from_files=lambda listing: sorted(listing.addresses) if listing.is_complete else None)
+    files=[ADDR_FILE], from_files=_names)
 ADDRESSES: Part[list[str]] = Part(
     "addresses", "addresses", read=lambda _node: interfaces.local_addresses(), from_json=list, unknown=[])
 LOCAL_ROUTES = Part(
@@ -52,4 +47,4 @@ BROADCAST_ROUTES = Part("broadcast routes", "broadcast routes", read=lambda _nod
 #: The addresses of each interface, without prefix lengths. On a node, ``NETWORK`` has them.
 SAVED_ADDRESSES: Part[dict[str, list[str]]] = Part(
     "saved addresses", "addresses", read=None, from_json=dict, unknown={},
-    files=[_FILE], from_files=lambda listing: listing.addresses)
+    files=[ADDR_FILE], from_files=_by_link)

@@ -21,7 +21,7 @@ def read_sysctl(path: str) -> str:
 
 
 def _parse_sysctls(text: str, _skipped: list[int]) -> dict[str, str]:
-    values = dict(re.findall(r"(?m)^(net\.\S+) = (\d{1,20}) *$", text))
+    values = dict(re.findall(r"(?m)^[ \t]*(net\.\S+) = (\d{1,20})[ \t]*$", text))
     if not values:
         raise InputError("has no line such as net.ipv4.ip_forward = 1")
     return values

@@ -14,9 +14,11 @@ from ipaddress import ip_address, ip_network
 from typing import Any, NamedTuple
 
 from ...files.content import InputError
+from ...files.terminal import is_terminal_line
 from ...messages import one_line
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.process import find_tool, run_tool
+from ...netfilter.saved.ip_text import without_colours
 from ..part import Part, SavedFile
 from ..state import NodeState
 from .network import NETWORK
@@ -53,11 +55,12 @@ class WireguardDevice:
 def _parse(text: str, _skipped: list[int]) -> dict[str, list[Any]]:
     """Return the arguments of each device by its name. Errors quote no line, because it could have a secret."""
     sections: list[dict[str, str]] = []
-    for match in filter(None, map(_setting, text.splitlines())):
+    lines = [line for line in map(str.strip, without_colours(text).splitlines()) if line and not is_terminal_line(line)]
+    for match in filter(None, map(_setting, lines)):
         if match[1] in ("interface", "peer") or not sections:
             sections.append({})
         sections[-1][match[1]] = match[2].strip()
-    if text.strip() and not (sections and "interface" in sections[0]):
+    if lines and not (sections and "interface" in sections[0]):
         raise InputError("does not begin with a line such as interface: wg0")
     devices: dict[str, list[Any]] = {}
     peers: list[WireguardPeer] = []

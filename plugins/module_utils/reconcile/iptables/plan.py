@@ -163,6 +163,9 @@ def rules_digests(current: Sequence[CurrentRules]) -> dict[str, str]:
 def _plan(state: FamilyState, warnings: list[Message]) -> PlannedChange:
     if state.current.dump.converted_tables:
         state = state._replace(current=state.current._replace(dump=with_comments(state.current.dump, state.desired)))
+    if unsaved := state.current.tool.unsaved_tables:
+        tables = {name: table for name, table in state.desired.tables.items() if name not in unsaved}
+        state = state._replace(desired=state.desired._replace(tables=tables))
     plan = plan_family(state.current.dump.tables, state.desired)
     warnings += plan.warnings
     warnings += [f"set {name} cannot be read and will be replaced: {found.unreadable}"

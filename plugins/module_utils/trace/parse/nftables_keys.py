@@ -59,7 +59,7 @@ _OPERATORS = {"&": int.__and__, "|": int.__or__, "^": int.__xor__, "<<": int.__l
 _OPERATIONS = r"((?: (?:[&|^]|<<|>>|and|x?or) \w+)*)"
 #: For a rule of iptables, nft prints words as operators, and omits ``meta``.
 MARK_EXPRESSION = rf"\(*(?:(meta|ct) )?mark{_OPERATIONS}"
-_FLAG_LIST = r"(?:\([a-z| ]+\)|\w+(?: \| \w+)*)"
+_FLAG_LIST = r"(?:\([\w| ]+\)|\w+(?: \| \w+)*)"
 
 
 class Key(NamedTuple):

@@ -6,6 +6,8 @@
 from __future__ import annotations
 
 import gzip
+import json
+import tracemalloc
 from collections.abc import Callable
 from pathlib import Path
 from typing import Any
@@ -70,8 +72,36 @@ def test_values_are_the_same_as_with_pyyaml(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize("text", [
-    "kind: !!python/name:os.system x\n", "kind: Pod\n<<: {a: 1}\n", "kind: !!binary aGk=\n",
+    "kind: !!python/name:os.system x\n", "kind: Pod\n<<: [1]\n", "kind: !!binary aGk=\n",
     "kind: Pod\nspec: .inf\n", "kind: Pod\nspec: {a: .nan}\n"])
 def test_values_without_a_json_form_are_refused(tmp_path: Path, text: str) -> None:
     with pytest.raises(ClusterFileError, match="is not valid YAML"):
         _loader(text)(tmp_path)
+
+
+@pytest.mark.parametrize("text", ["=", "<<", "22:22", "2001:0:0:0:0:0:0:1", "0b_", "0x_", "._", "1.0e+999",
+                                  "0x52908400098527886E0F7030069857D2E4169EE7", "2026-13-45"])
+def test_special_scalars_are_texts_as_for_kubectl(tmp_path: Path, text: str) -> None:
+    [item] = _loader(f"kind: Pod\nargs:\n- {text}\n{text}: a\n")(tmp_path)
+    assert item == {"kind": "Pod", "args": [text], text: "a"}
+
+
+def test_merge_keys_and_numbers_as_keys(tmp_path: Path) -> None:
+    [item] = _loader("kind: Pod\na: &a {x: [1], 80: 2}\nb: {<<: *a, 80: 3}\n")(tmp_path)
+    assert item["b"] == {"x": [1], "80": 3}
+    assert item["b"]["x"] is not item["a"]["x"]
+
+
+def test_yaml_needs_about_the_memory_of_json(tmp_path: Path) -> None:
+    def peak(text: str) -> int:
+        (tmp_path / "export").write_text(text)
+        tracemalloc.start()
+        try:
+            assert len(load_items(str(tmp_path / "export"), [])) == 200
+            return tracemalloc.get_traced_memory()[1]
+        finally:
+            tracemalloc.stop()
+
+    export = {"kind": "List", "items": [{"kind": "Pod", "metadata": {"name": f"pod-{number}"}, "env": [
+        {"name": f"NAME_{index}", "value": "text"} for index in range(20)]} for number in range(200)]}
+    assert peak(yaml.dump(export, Dumper=yaml.CSafeDumper)) < 1.5 * peak(json.dumps(export, indent=4))
