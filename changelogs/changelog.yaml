@@ -34,8 +34,7 @@ releases:
       release_summary: Audits, explains and writes the iptables, ipset and nftables
         state of kube-proxy and Calico's Felix on bare-metal Kubernetes nodes, and
         audits IPVS mode. Several builds have this version number. This section describes
-        the last one, and the porting guide of 0.2.0 has the steps for the earlier
-        ones.
+        the last one, and ``docs/early-builds.md`` has the steps for the earlier ones.
     fragments:
       - 0.1.0.yml
     modules:
@@ -131,53 +130,6 @@ releases:
   0.2.0:
     changes:
       breaking_changes:
-        - 'Early builds of 0.1.0 - the entries that begin with "Early builds" apply
-          if your ``plan.json`` has ``"plan_format": 1``, or if the files in ``/var/lib/nodenet/applied``
-          on a node have ``"version":1``. Those that begin with "First build" apply
-          if these files also have the key ``witnesses``, or if the installed collection
-          has no module ``packet_trace``.'
-        - Early builds, cluster directories - ``.txt`` files with objects and files
-          in UTF-16 are now read too. Remove old copies of exports from the directory.
-        - Early builds, follow - metrics now have kube-proxy's label ``ip_family``
-          for version 1.33 and later. Check your queries.
-        - Early builds, follow - the documented commands left the administrator's
-          key in ``follow.kubeconfig``, readable by all users. Delete that file, and
-          use the playbook ``follow``, which gives nodes a token that can only read.
-          If you manage their rights yourself, apply ``rbac.yml`` again, because nftables
-          mode now reads ServiceCIDR objects.
-        - Early builds, kube_nat_chains - if you remove an option from a task, the
-          node no longer keeps its old value. Add options that you passed only once
-          to the inventory. Early builds did not record which options a task has set,
-          except the first build with ``remember``. So run the unchanged task once
-          before you remove an option, or set the option to the value that you want.
-        - Early builds, kubeconfigs - with several files in ``KUBECONFIG``, the first
-          current context now counts, as in kubectl, instead of the last one. Check
-          which cluster your jobs read.
-        - Early builds, nftables_readiness - run it again before you switch modes.
-          It now also finds sets that crash the nft of kube-proxy.
-        - Early builds, role node - variables of the inner roles, such as ``kube_nat_refuse``
-          or ``kube_nat_cluster``, were ignored. They now have precedence over the
-          ``node_`` variables. Remove those that you do not want.
-        - Early builds, verify - a node in IPVS mode can now differ instead of being
-          ``not compared``. So can a node whose service rules of another mode or iptables
-          backend lead to other endpoints.
-        - Early builds, verify - allow its user the verb ``watch`` in addition to
-          ``list``. The verdict ``broken`` now fails the playbook. To fail only as
-          before, set ``nodenet_fail_on`` to ``[differs, failed]``.
-        - Early builds, verify - with ``nodenet_saves``, a cluster without Services
-          or EndpointSlices now gives ``not compared`` instead of an error. To fail
-          in that case, add this verdict to ``nodenet_fail_on``.
-        - First build, commit_guard - a guard that this build has armed cannot roll
-          back nftables mode. Confirm that run or roll it back before you switch to
-          that mode.
-        - First build, floating_ip - floating IPs of Pods were enabled by default,
-          and now follow Felix's setting ``floatingIPs``. A node that has them keeps
-          them, with a warning, until you set ``enabled`` (in roles, ``calico_nat_floating_ip_enabled``).
-          Without ``remember``, this holds only while no FelixConfiguration disables
-          them.
-        - First build, persistence - if another early build installed its agent on
-          a node whose files have the key ``witnesses``, run the role ``persistence``
-          now. That agent restores nothing after a reboot.
         - calico_masq, floating_ip, service_loop_block, calico_host_ips - a node without
           Felix now follows ``nftablesMode`` of the FelixConfiguration if it is ``Enabled``
           or ``Disabled``. Set ``dataplane=iptables`` to keep such a node on iptables.
@@ -198,6 +150,7 @@ releases:
         - verify, explain - the old rights in the cluster still work. To get the new
           checks of pods and network policies, apply the ClusterRole in ``docs/security.md``
           again.
+        - with a build of 0.1.0 other than the last one - also follow ``docs/early-builds.md``.
       bugfixes:
         - A comment with a slash in a foreign or edited rule is no longer taken for
           the name of a Service, and options that a comment mentions no longer select
@@ -433,12 +386,29 @@ releases:
           leaves the report of the run before it. The first task removes these files,
           including ``plan.json``.
       major_changes:
+        - The new playbook ``molecule_init`` copies a Molecule scenario into your
+          repository. It applies your variables to containers with the names and addresses
+          of your nodes, and tests your Services, masquerading, floating IPs and blocked
+          ranges with real packets. See ``docs/molecule.md``.
         - calico_masq, floating_ip, service_loop_block, calico_host_ips - the modules
           work on Calico's nftables dataplane, in Calico 3.29 to 3.33. The rules are
           compared with recordings of Felix 3.32.1, and derived from source code for
           the other versions. The option ``dataplane`` has the new value ``nftables``,
           and is detected from the node. A switch writes the new rules before it removes
           the old ones, and ``state=absent`` removes them from both dataplanes.
+        - verify - with ``nodenet_connect``, an existing pod of each node connects
+          to pods on three other nodes, asks the cluster's DNS and tries full-sized
+          packets. This finds filters between nodes, faulty checksum offload and MTU
+          black holes, which show in the state of no node.
+        - 'verify, explain - check the network between the pods of different nodes:
+          routes in both families, tunnel devices, neighbours, FDB entries, VNI, port
+          and MAC address, the address that the CNI has chosen for a node, links that
+          are down, hairpin mode and MTUs. A node is ``broken`` if it definitely cannot
+          reach the pods of even one other node.'
+        - verify, explain, collect and nftables_readiness - with ``nodenet_access=pod``,
+          the nodes are read through privileged pods that the playbook creates and
+          deletes. The nodes need no SSH, Python or iptables. ``nodenet_pod_image``,
+          ``nodenet_pod_namespace`` and ``nodenet_pod_deadline`` configure the pods.
       minor_changes:
         - 'A kube-proxy or Felix that is newer than any recorded version gets the
           note ``not-recorded`` instead of a warning. Chains, sets and rules that
@@ -482,10 +452,6 @@ releases:
           has the changes that were found, ``complete: false`` and the reason in ``unfinished``.
           The diff, the table, Markdown and the page say so, an audit has the finding
           ``traffic-unknown``, and ``refuse`` refuses the plan.'
-        - The new playbook ``molecule_init`` copies a Molecule scenario into your
-          repository. It applies your variables to containers with the names and addresses
-          of your nodes, and tests your Services, masquerading, floating IPs and blocked
-          ranges with real packets. See ``docs/molecule.md``.
         - The playbook ``explain`` gives each cause the code that an audit gives it,
           and ``explain_step`` returns them as ``findings``. It also runs the checks
           of an audit that concern the connection, and needs four tasks for any path.
@@ -582,10 +548,6 @@ releases:
           is worded more clearly. The codes are the same.
         - verify - the new finding ``dns-cache`` reports a node-local DNS cache that
           does not listen, or that a firewall keeps from the pods.
-        - verify - with ``nodenet_connect``, an existing pod of each node connects
-          to pods on three other nodes, asks the cluster's DNS and tries full-sized
-          packets. This finds filters between nodes, faulty checksum offload and MTU
-          black holes, which show in the state of no node.
         - verify and explain - ask the health port of a running Felix (``felix-unhealthy``),
           and note advertised service ranges without loop prevention (``service-loop``).
         - verify and explain - in IPVS mode, a Service that has the address of another
@@ -607,24 +569,16 @@ releases:
           no pod, its pods are not ready, its ``targetPort`` is wrong, or the program
           listens only on loopback. They read the listeners in the namespaces of the
           pods, and ask each ``healthCheckNodePort``.'
-        - 'verify, explain - check the network between the pods of different nodes:
-          routes in both families, tunnel devices, neighbours, FDB entries, VNI, port
-          and MAC address, the address that the CNI has chosen for a node, links that
-          are down, hairpin mode and MTUs. A node is ``broken`` if it definitely cannot
-          reach the pods of even one other node.'
-        - verify, explain, collect and nftables_readiness - with ``nodenet_access=pod``,
-          the nodes are read through privileged pods that the playbook creates and
-          deletes. The nodes need no SSH, Python or iptables. ``nodenet_pod_image``,
-          ``nodenet_pod_namespace`` and ``nodenet_pod_deadline`` configure the pods.
         - verify, merge_reports - compare the nodes with each other, also across slices.
           ``verify.json`` now has version 2, with the new key ``summaries``. Files
           of version 1 can still be merged.
         - verify, merge_reports, plan, nftables_readiness - write a JUnit file with
           one test case for each node. An audit also writes ``verify.md``. See ``docs/ci.md``.
-      release_summary: Playbooks, inventories and stored files of 0.1.0 keep working,
-        and nodes need no preparation. Read the porting guide before you upgrade.
-        Its entries for "Early builds" and the "First build" do not concern the last
-        build of 0.1.0.
+      release_summary: The audit and ``explain`` diagnose the pod network, with its
+        routes, tunnels and policies, and ``nodenet_connect`` tests it with real connections.
+        Nodes can be read through pods instead of SSH. The Calico modules work on
+        the nftables dataplane, and a Molecule scenario tests your own variables.
+        Playbooks, inventories and stored files of 0.1.0 keep working.
     fragments:
       - 0.2.0.yml
       - audit-speed.yml
@@ -669,11 +623,18 @@ releases:
   0.3.0:
     changes:
       breaking_changes:
+        - api - the proxy is chosen as by kubectl. ``ALL_PROXY`` is not read, and
+          ``NO_PROXY`` does not apply to ``proxy-url``. If you relied on either, set
+          the option ``proxy`` or ``no_proxy``.
         - follow role - run the role again. Its unit now has the capability ``SYS_ADMIN``
           and may create network namespaces, which it needs on a node where other
           programs change nftables all the time.
       bugfixes:
         - A check that crashes fails the audit, with the code ``check-failed``.
+        - A client certificate of a credential plugin is renewed during a run. If
+          the plugin fails, the error has its message.
+        - A damaged saved file no longer hides the outages that the other files show.
+          A warning names each file of a node that is not used.
         - A plan names a switch of Calico's dataplane also on a node without a last-applied
           configuration.
         - A plan no longer says that all clients of a service are masqueraded if pods
@@ -704,6 +665,10 @@ releases:
         - An encrypted file in the directory of a cluster was skipped with a warning,
           so its objects lost their rules. It is now read, and it is an error if the
           run has no password for it.
+        - An export in YAML with the scalar ``=`` is read.
+        - Commands in pods use the same proxy as other requests, and survive a load
+          balancer that cuts idle connections. For ``follow``, a quiet watch that
+          is cut is no failure.
         - If ``ipset save`` hangs, the module no longer goes on to read each set,
           but reports it.
         - Molecule scenario for users - a misspelled or invalid variable of any host
@@ -716,6 +681,10 @@ releases:
         - The effects of a plan for Calico's rules in iptables take the nftables tables
           of Calico and kube-proxy into account. Ranges that these already block are
           no longer listed as newly dropped.
+        - The options ``host``, ``api_key``, ``ca_cert`` and ``validate_certs`` win
+          over a kubeconfig that has a token.
+        - The output of ``nft -j -n`` and ``nft -S`` no longer makes a healthy node
+          differ. With ``nft -t``, the node is ``not compared``.
         - The playbook ``apply`` refuses a switch such as ``nodenet_commit_confirm``
           that is neither true nor false, and a probe whose ``retries`` or ``delay``
           is no number. Before, such a switch counted as false.
@@ -810,6 +779,8 @@ releases:
           only repeats the inventory's name. If several Nodes fit, the task fails.
         - An audit warns about a Node that is not ready, and about one whose kube-proxy
           or CNI agent is gone.
+        - An export in YAML needs no more memory than one in JSON. Merge keys are
+          read.
         - Audits and ``explain`` read Calico's BGPPeers. Allow the verb ``list`` for
           ``bgppeers``, or a note says that they were not checked.
         - Cluster snapshots have format 6, ``verify.json`` has 3, and collected nodes
@@ -824,10 +795,16 @@ releases:
           other hosts are chosen.
         - Molecule scenario for users - each run writes ``nodenet-junit.xml`` to the
           scenario's directory, also if it fails.
+        - Saved files can have the plain output of ``ip`` and ``bridge``, or ``iptables
+          -S`` of only the tables nat and filter. Their content tells the command.
+          The routes and links in sosreports and in Rancher's bundles are read.
+        - The background process of an audit has a log, which its failures name.
         - The collection no longer depends on ``ansible.posix``.
         - The file ``plan.json`` has format 3, with the dropped and rejected connections
           that the plan shows. Older plans are still accepted, and count as plans
           that have shown none.
+        - The keys ``as-uid`` and ``as-user-extra`` of a kubeconfig are used. Reading
+          from the API no longer needs the collection kubernetes.core.
         - 'The modules that change rules return ``is_node: false`` for a host that
           is no Node of the cluster. Such hosts stand first in a plan, with a warning.'
         - The new effect ``unblocked`` means that connections to unused service addresses
@@ -890,13 +867,16 @@ releases:
         rolls back also on a node where other programs change nftables all the time.
         The Calico modules can manage single entries, and the rules follow kube-proxy''s
         feature gates. One switch makes a change window strict, and the collection
-        writes the CI files that test a pull request with Molecule.'
+        writes the CI files that test a pull request with Molecule. Audits read the
+        plain output that bug reports contain, and reach the API server as kubectl
+        does.'
     fragments:
       - 0.3.0.yml
       - api-time-limits.yml
       - busy-node.yml
       - ci-vault-become.yml
       - feature-gates.yml
+      - files-and-api.yml
       - hangs.yml
       - molecule-variables.yml
       - node-timeout.yml

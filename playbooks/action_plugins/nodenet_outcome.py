@@ -33,7 +33,7 @@ class ActionModule(Step):
              is_confirmed: bool) -> dict[str, Any]:
         """Return ``outcome``: the result and the details for the table."""
         if failure:
-            error = _error_of_task(failure) + (self._delay_of_batch() if is_armed else "")
+            error = _error_of_task(failure).removesuffix(".") + (self._delay_of_batch() if is_armed else "")
             outcome, note = self._after_failure(failure["result"], rollback, is_confirmed)
             return {"failed": True, "msg": f"{self.host}: {error}{note}",
                     "outcome": [outcome, error if outcome == outcomes.ROLLED_BACK else error + note]}

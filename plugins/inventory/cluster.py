@@ -62,7 +62,7 @@ options:
     description: Name of a context in the kubeconfig file. By default, its current context.
     type: str
 requirements:
-  - without O(cluster), the collection kubernetes.core and the Python package kubernetes on the controller
+  - without O(cluster), the Python package kubernetes on the controller
 seealso:
   - module: metal.nodenet.cluster_snapshot
 """

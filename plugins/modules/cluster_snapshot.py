@@ -50,7 +50,7 @@ options:
         description: Name of a context in the kubeconfig file.
         type: str
       host:
-        description: URL of the API server.
+        description: URL of the API server. It replaces that of the kubeconfig.
         type: str
       api_key:
         description: Token for authentication.
@@ -74,8 +74,8 @@ options:
         description: Whether to verify the certificate of the API server. It is verified by default.
         type: bool
       proxy:
-        description: URL of an HTTP proxy. The default comes from the kubeconfig or from C(HTTPS_PROXY). That variable
-          is ignored for a server on a loopback address.
+        description: URL of an HTTP, HTTPS or SOCKS proxy. The default comes from the kubeconfig or from C(HTTPS_PROXY).
+          That variable is ignored for a server on a loopback address.
         type: str
       no_proxy:
         description: Comma-separated list of hosts to connect to without the proxy.
@@ -223,7 +223,7 @@ attributes:
     platforms: linux
 requirements:
   - the Python packages jmespath and netaddr on the controller
-  - for O(api), the collection kubernetes.core and the Python package kubernetes on the controller
+  - for O(api), the Python package kubernetes on the controller
 """
 
 EXAMPLES = r"""

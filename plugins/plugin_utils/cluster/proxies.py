@@ -21,6 +21,7 @@ def proxy_of(options: ApiOptions) -> SplitResult | None:
     server, exceptions = urlsplit(options.server), options.get("no_proxy") or ""
     if options.get("proxy"):
         url, source = options.get("proxy"), "api.proxy"
+        exceptions = exceptions or _variable("NO_PROXY")
     elif options.context.cluster.get("proxy-url"):
         url, source = options.context.cluster["proxy-url"], f"kubeconfig {options.context.title}: proxy-url"
     else:

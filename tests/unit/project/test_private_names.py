@@ -1,0 +1,30 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The controller's code uses no private name of another project that docs/architecture.md does not list."""
+
+from __future__ import annotations
+
+import ast
+import re
+from pathlib import Path
+
+TOP = Path(__file__).parents[3]
+OF_NAMED_TUPLES = {"_replace", "_asdict", "_fields", "_make", "_field_defaults"}
+
+
+def private_names(path):
+    for node in ast.walk(ast.parse(path.read_text())):
+        names = []
+        if isinstance(node, ast.Attribute) and getattr(node.value, "id", "") not in ("self", "cls"):
+            names = [node.attr]
+        elif isinstance(node, ast.ImportFrom) and not node.level:
+            names = [*node.module.split("."), *(alias.name for alias in node.names)]
+        yield from (name for name in names if re.match("_[a-zA-Z]", name))
+
+
+def test_each_private_name_is_listed():
+    section = (TOP / "docs/architecture.md").read_text().partition("## Private names")[2].partition("\n## ")[0]
+    used = {name for folder in ("plugins", "playbooks") for path in (TOP / folder).rglob("*.py")
+            if "module_utils" not in path.parts for name in private_names(path)}
+    assert used - OF_NAMED_TUPLES - set(re.findall(r"`(_\w+)`", section)) == set()
