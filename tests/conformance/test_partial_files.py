@@ -43,7 +43,7 @@ def as_bug_report(folder, node, also=()):
     (folder / f"{node}.ip-addr.json").write_text(json.dumps(
         [{key: value for key, value in link.items() if key not in ("promiscuity", "linkinfo")} for link in links]))
     (folder / f"{node}-routes.json").write_text(json.dumps(
-        [route for route in routes if route.get("table", "main") == "main" and "pref" not in route]))
+        [route for route in routes if route.get("table", "main") == "main" and "pref" not in route], sort_keys=True))
 
 
 def as_listing(folder, tables):
@@ -136,5 +136,5 @@ def test_options_of_nft(options, tmp_path):
                                              input=text.encode()))
     report = audited(items, tmp_path, ["node1"])
     codes = {code for _host, code in alarms_of(report)}
-    assert codes == ({"not-compared", "warning"} if "-t" in options else set()), texts(report)
+    assert codes == ({"not-compared"} if "-t" in options else set()), texts(report)
     assert ("like the output of nft -t" in texts(report)) == ("-t" in options)

@@ -19,7 +19,7 @@ SOS = ("ip -o addr", "ip route show table all", "ip -6 route show table all", "i
 
 def pasted(name, host):
     return {f"{name}_{command.replace(' ', '_')}.txt": f"root@{name}:~# {command}\n{host.exec(*command.split())}"
-            for command in PASTED}
+            .replace(" dev ", "\xa0dev\xa0") for command in PASTED}
 
 
 def sosreport(name, host):

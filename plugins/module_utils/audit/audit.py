@@ -107,7 +107,8 @@ def audit(comparisons: Sequence[Comparison], reads: Sequence[Read], changes: Cha
 
 def _unreported(warnings: Sequence[str], audits: Sequence[ModuleAudit]) -> list[str]:
     """Return the warnings about saved files that no result has. A module that is not compared adds none."""
-    reported = {text for audited in audits for text in (*audited.result.warnings, audited.result.error)}
+    reported = {text for audited in audits
+                for text in (*audited.result.warnings, audited.result.error, audited.result.not_compared)}
     return [warning for warning in warnings if warning not in reported]
 
 

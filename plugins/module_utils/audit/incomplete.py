@@ -92,7 +92,7 @@ def _audit(comparison: Comparison, node: NodeState, summary: Summary) -> tuple[R
         if all(found[0].name for found in ports.values()):
             findings += _diagnose(params, objects or (), node, ports, cluster, summary)
             reasons.append(f"Only the {sum(map(len, ports.values()))} service ports in the node's rules were checked")
-    return RunResult(not_compared=". ".join(reasons), warnings=list(node.warnings)), findings
+    return RunResult(not_compared=". ".join(reasons)), findings
 
 
 def _lacking_calico_rules(comparison: Comparison, node: NodeState) -> str:

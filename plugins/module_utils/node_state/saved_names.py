@@ -45,8 +45,9 @@ _usual = re.compile(rf"(?P<node>.{{1,253}}?)[._-](?P<words>(?:{_SUBJECT})s?(?:[ 
 _HEAD = 1 << 14
 
 
-def _json(first_key: str, other_key: str = "") -> str:
-    return rf'\[(?:\s*\{{\s*\}},)*\s*\{{\s*"(?:{first_key})"' + (rf'[^{{}}]*"(?:{other_key})"' if other_key else "")
+def _json(*keys: str) -> str:
+    """Return the pattern for a list that has these keys, and no objects of Kubernetes."""
+    return r'(?=\[\s*\{)(?![\s\S]*"(?:apiVersion|metadata)")' + "".join(rf'(?=[\s\S]*"{key}"\s*:)' for key in keys)
 
 
 #: What the content begins with. The first match counts.
@@ -55,11 +56,11 @@ _SIGNS: Sequence[tuple[str, Callable[[str], object]]] = (
         "iptables-save": r"\*[a-z]+\n|-P [A-Z]+ |Chain [A-Z]+ \(policy ",
         "nft": r'table \w+ \S+ \{|\{\s*"nftables"', "ipset-save": r"create \S+ \w+:|Name: \S+\nType: ",
         "ipvsadm-save": r"-A -|IP Virtual Server ", "wg-show": r"interface: ", "sysctl": r"\w+\.\S+ = |sysctl: ",
-        "bridge-link.json": r"\d+: \S+ <.* cost \d|" + _json("ifindex", "cost"),
+        "bridge-link.json": r"\d+: \S+ <[^\n\\]* cost \d|(?![\s\S]*link_type)" + _json("ifindex", "cost"),
         "ip-addr": r"\d+: \S+(?:: <[\s\S]*)?\s+inet6? |" + _json("ifindex", "addr_info"),
-        "ip-link.json": r"\d+: \S+: <|" + _json("ifindex"), "ip-rule.json": _json("priority"),
-        "bridge-fdb.json": _json("mac"), "ip-nexthop.json": _json("id"), "ip-neigh.json": _json("dst", "state"),
-        "ip-route.json": _json("dst|type", "flags")}.items()),
+        "ip-link.json": r"\d+: \S+: <|" + _json("ifindex"), "ip-rule.json": _json("priority", "src"),
+        "bridge-fdb.json": _json("mac", "state"), "ip-neigh.json": _json("dst", "state"),
+        "ip-route.json": _json("dst", "flags"), "ip-nexthop.json": _json("id", "flags")}.items()),
     ("ip-rule.json", ip_text.RULES.begins), ("bridge-fdb.json", ip_text.FDB.begins),
     ("ip-nexthop.json", ip_text.HOP_OBJECTS.begins),
     ("ip-neigh.json", lambda text: ip_text.NEIGHBOURS.begins(text.partition("\n")[0])),
@@ -82,7 +83,7 @@ class SavedName(NamedTuple):
         if named != UNKNOWN and not named.startswith(("ip-", "bridge-")):
             return named
         try:
-            head = ip_text.without_colours(read_text(path)[:_HEAD])
+            head = ip_text.plain_text(read_text(path)[:_HEAD])
         except InputError:
             return named
         lines = map(str.strip, head.split("\n"))

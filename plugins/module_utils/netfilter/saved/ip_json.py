@@ -14,7 +14,7 @@ from typing import Any, TypeVar
 from ...files.content import InputError
 from ...files.terminal import is_terminal_line
 from ...messages import short_repr
-from .ip_text import TextForm, text_entries, without_colours
+from .ip_text import TextForm, plain_text, text_entries
 
 _Value = TypeVar("_Value")
 _start = re.compile(r"[ \t]*\[\s*[{\]]").match
@@ -113,7 +113,7 @@ def read_entries(text: str, skipped: list[int], convert: Callable[[Entry], _Valu
 
     ``form``: the output without ``-j``. ``skipped`` receives the lines with prompts. Raises ``InputError``.
     """
-    text = without_colours(text)
+    text = plain_text(text)
     if not _has_json(text):
         values = [convert(Entry(fields, f"line {number}")) for number, fields in text_entries(text, skipped, form)]
         return [value for value in values if value is not None] if values else None

@@ -43,9 +43,9 @@ class TextForm(NamedTuple):
     continues: Callable[[str], object] = lambda _line: False
 
 
-def without_colours(text: str) -> str:
-    """Return a text without the escape sequences of ``ip -c`` and ``wg``."""
-    return _COLOUR.sub("", text)
+def plain_text(text: str) -> str:
+    """Return a text without the colours of ``ip -c`` and ``wg``, and without the no-break spaces of web pages."""
+    return _COLOUR.sub("", text).replace("\xa0", " ")
 
 
 def text_entries(text: str, skipped: list[int], form: TextForm) -> Iterator[tuple[int, Fields]]:

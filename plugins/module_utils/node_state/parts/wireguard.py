@@ -18,7 +18,7 @@ from ...files.terminal import is_terminal_line
 from ...messages import one_line
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel.process import find_tool, run_tool
-from ...netfilter.saved.ip_text import without_colours
+from ...netfilter.saved.ip_text import plain_text
 from ..part import Part, SavedFile
 from ..state import NodeState
 from .network import NETWORK
@@ -55,7 +55,7 @@ class WireguardDevice:
 def _parse(text: str, _skipped: list[int]) -> dict[str, list[Any]]:
     """Return the arguments of each device by its name. Errors quote no line, because it could have a secret."""
     sections: list[dict[str, str]] = []
-    lines = [line for line in map(str.strip, without_colours(text).splitlines()) if line and not is_terminal_line(line)]
+    lines = [line for line in map(str.strip, plain_text(text).splitlines()) if line and not is_terminal_line(line)]
     for match in filter(None, map(_setting, lines)):
         if match[1] in ("interface", "peer") or not sections:
             sections.append({})
