@@ -21,7 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
     unpack,
 )
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, node_audit
-from support.audits import changes_between, with_changes
+from support.audits import audit_saved, changes_between, with_changes
 from support.builders import service
 from support.fleet import cluster
 from support.node import node
@@ -126,7 +126,9 @@ def test_saved_files_and_gathered_state_exist_in_each_mode(proxy_node, apply, tm
     assert findings(proxy_node, objects("10.244.1.5"), saves=str(tmp_path / "node1")) == {}
     assert list(findings(proxy_node, objects("10.244.1.6"), saves=str(tmp_path / "node1"))) == ["stale"]
     (tmp_path / "node1.nft").write_text("table ip kube-proxy {\n\tchain services {\n")
-    assert "is incomplete" in findings(proxy_node, objects(), saves=str(tmp_path / "node1"))["error"]["evidence"]
+    result = audit_saved(objects("10.244.1.5"), tmp_path / "node1")
+    # In iptables mode, the other file has the rules.
+    assert "is incomplete" in (result["msg"] if proxy_node.mode == "nftables" else " ".join(result["warnings"]))
 
 
 @pytest.mark.parametrize("component", ["felix", "typha"])

@@ -58,7 +58,7 @@ def console_in_verify(hosts, **replaced):
     plugin = runpy.run_path(str(CONSOLE))["CallbackModule"]
     plugin.__init__.__globals__.update(replaced)
     play = Mock(serial=[], **{"get_path.return_value": f"{TOP}/playbooks/verify.yml:1"})
-    play.get_variable_manager()._inventory.get_hosts.return_value = range(hosts)
+    play.get_variable_manager().get_vars.return_value = {"ansible_play_hosts_all": range(hosts)}
     console = plugin()
     console.v2_playbook_on_play_start(play)
     console.v2_playbook_on_task_start(Mock())
@@ -75,7 +75,7 @@ def test_a_long_task_shows_its_progress(monkeypatch):
     monkeypatch.setenv("ANSIBLE_PYTHON_INTERPRETER", "auto")
     lines, seconds = [], 0
     console = console_in_verify(1000, show=lines.append, monotonic=lambda: seconds)
-    result = Mock(**{"_task.run_once": False})
+    result = Mock(**{"task.run_once": False})
     for done in range(1, 1001):
         seconds = done / 40
         (console.v2_runner_on_ok if done % 2 else console.v2_runner_on_skipped)(result)

@@ -145,8 +145,8 @@ def test_numbers_that_json_does_not_allow_are_refused(tmp_path: Path, number: st
 
 
 @pytest.mark.parametrize("text", [
-    '{"kind": "Service", "metadata": {"name": 1e999}}', "kind: Service\nmetadata: {name: 0x" + "f" * 6000 + "}\n",
-    "kind: List\nitems: [{kind: 0x" + "f" * 6000 + "}]\n"])
+    '{"kind": "Service", "metadata": {"name": 1e999}}', "kind: Service\nmetadata: {name: !!int 0x" + "f" * 6000 + "}\n",
+    "kind: List\nitems: [{kind: !!int 0x" + "f" * 6000 + "}]\n"])
 def test_numbers_without_a_json_form_are_refused(tmp_path: Path, text: str) -> None:
     (tmp_path / "c.yml").write_text(text)
     with pytest.raises(ClusterFileError, match="contains a value that JSON does not support"):

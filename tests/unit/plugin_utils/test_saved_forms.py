@@ -144,7 +144,7 @@ def test_a_file_with_a_similar_name_is_named(tmp_path):
 @pytest.mark.parametrize(("name", "suffix", "text"), [
     ("n1-iptables.log", "iptables-save", SAVE), ("n1_iptables_-t_filter_-S.txt", "iptables-save", COMMANDS),
     ("n1.rules.v4", "iptables-save", SAVE), ("n1.nft-list-ruleset.txt", "nft", LISTING),
-    ("n1.ipset", "ipset-save", SETS)], ids=range(5))
+    ("n1.ipset", "ipset-save", SETS), ("n1.nft.out", "nft", LISTING.replace(" ", "\xa0"))], ids=range(6))
 def test_usual_names_are_read_but_not_those_of_other_nodes(tmp_path, packing, name, suffix, text):
     others = dict.fromkeys(("n1-b.iptables-save", "n1.example.org.nft", "n1-b-notes.txt", "n1.notes.txt"), "other")
     state = find_node(pack_files(tmp_path / "saves", {name: text, **others}, packing), "n1").state()

@@ -19,7 +19,7 @@ from packaging.requirements import Requirement
 _TOP = Path(__file__).parents[3]
 _CONTROLLER_PLUGINS = ("action", "connection", "filter", "lookup", "plugin_utils")
 #: Packages whose name differs from that of the import.
-_PACKAGES = {"yaml": "pyyaml", "websocket": "websocket-client"}
+_PACKAGES = {"yaml": "pyyaml", "websocket": "websocket-client", "socks": "pysocks"}
 #: Every execution environment has these. ansible-core depends on jinja2.
 _PROVIDED = {"ansible", "ansible_collections", "jinja2", "markupsafe"}
 
@@ -73,8 +73,8 @@ def test_versions_are_the_same_as_in_a_checkout(file: str) -> None:
 def test_the_readme_lists_the_requirements() -> None:
     readme = (_TOP / "README.md").read_text(encoding="utf-8")
     requirements = next(line for line in readme.splitlines() if "pip install" in line)
-    # PyYAML, urllib3 and websocket-client are dependencies of ansible-core and kubernetes
-    for name in _imported() - {"pyyaml", "urllib3", "websocket-client"}:
+    # PyYAML, urllib3 and websocket-client are dependencies of ansible-core and kubernetes. PySocks is optional.
+    for name in _imported() - {"pyyaml", "urllib3", "websocket-client", "pysocks"}:
         assert name in requirements
 
 

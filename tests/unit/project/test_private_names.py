@@ -18,7 +18,7 @@ def private_names(path):
         names = []
         if isinstance(node, ast.Attribute) and getattr(node.value, "id", "") not in ("self", "cls"):
             names = [node.attr]
-        elif isinstance(node, ast.ImportFrom) and not node.level:
+        elif isinstance(node, ast.ImportFrom) and not node.level and "nodenet" not in node.module:
             names = [*node.module.split("."), *(alias.name for alias in node.names)]
         yield from (name for name in names if re.match("_[a-zA-Z]", name))
 

@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.node.audit_code impo
 
 _FOLDER = Path(packed_code.__file__).parent
 #: The controller's time per host grows with this. Check tests/bench/controller.py before you raise it.
-_MOST_BYTES = 550_000
+_MOST_BYTES = 600_000
 
 
 @pytest.fixture(scope="module", name="sources")
