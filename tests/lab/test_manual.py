@@ -10,6 +10,7 @@ import re
 import pytest
 import yaml
 from lab import readme
+from lab.controller import HOME
 from support.playbooks import PlaybookRun
 
 pytestmark = pytest.mark.spoils_lab
@@ -23,6 +24,10 @@ def commands_of(lab, name):
         yield PlaybookRun(done.returncode, done.stdout, done.stderr)
 
 
+def line_of(page, words):
+    return next(line for line in (readme.TOP / page).read_text(encoding="utf-8").splitlines() if words in line)
+
+
 def run_page(lab, name):
     """Return the output of each command of a page. All must succeed."""
     return [run.ok().stdout for run in commands_of(lab, name)]
@@ -34,8 +39,30 @@ def test_the_installation_and_the_task_of_the_readme(lab):
     task = re.search(r"```yaml\n([^`]*# (kubectl .*)[^`]*)", (readme.TOP / "README.md").read_text(encoding="utf-8"))
     lab.exec("ctl", "bash", "-c", task[2])
     [play] = yaml.safe_load(task[1])
-    lab.ctl.write("own.yml", yaml.safe_dump([{**play, "hosts": "node1", "gather_facts": False}]))
-    assert not lab.playbook("own.yml").ok().changed()
+    lab.ctl.write("rules.yml", yaml.safe_dump([play]))
+    assert lab.exec("ctl", "bash", "-c", line_of("README.md", "rules.yml --user")).count(" changed=0 ") == 3
+    assert "3 nodes: " in lab.exec("ctl", "bash", "-c", line_of("README.md", "metal.nodenet.plan --user"))
+
+
+def test_the_other_ways_to_install(lab):
+    text = (readme.TOP / "README.md").read_text(encoding="utf-8").partition("## Other ways to install")[2]
+    lab.exec("ctl", "sh", "-ec", f"git init -q --bare -b main repository; git -C repository fetch -q --update-shallow "
+                                 f"--depth=1 {readme.TOP} HEAD:main")
+    text = text.replace("URL", f"file://{HOME}/repository")
+    lab.ctl.write("requirements.yml", re.search(r"```yaml\n([^`]*)", text)[1])
+    commands = re.findall(r"`(ansible-galaxy collection install [^`]*)`", text)
+    assert len(commands) == 3
+    for number, command in enumerate(commands):
+        output = lab.exec("ctl", "env", f"ANSIBLE_COLLECTIONS_PATH=/run/way{number}", "bash", "-c", command)
+        assert "installed successfully" in output
+
+
+def test_debugging_on_a_node(lab):
+    output = lab.exec("ctl", "bash", "-c", line_of("docs/maintaining.md", "ANSIBLE_KEEP_REMOTE_FILES"))
+    folder = re.search(r"(/[\w./-]+)/AnsiballZ_node_audit.py", output)[1]
+    commands = re.findall(r"(?m)^python3 AnsiballZ.*", (readme.TOP / "docs/maintaining.md").read_text(encoding="utf-8"))
+    repeated, exploded, executed = (lab.exec("node1", "env", "-C", folder, *command.split()) for command in commands)
+    assert '"response"' in repeated and "debug_dir" in exploded and '"response"' in executed
 
 
 def test_the_pages_on_audits(lab):

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -19,7 +19,7 @@ from ...modules.node_audit import PACKED_MODULES, SEPARATOR
 from ..files import once_per_run
 
 _FOLDER = Path(__file__).resolve().parents[2] / "module_utils"
-_STRING_OR_FILLER = r"""(?s)(\"{3}(?:[^\\]|\\.)*?\"{3}|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')|#[^\n]*|( ) {3}"""
+_STRING_OR_FILLER = r"""(?s)(\"{3}(?:[^\\]|\\.)*?\"{3}|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')|#[^\n]*|( ) {3}|([,:]) """
 
 
 def audit_arguments(request: AuditRequest) -> dict[str, Any]:
@@ -31,7 +31,7 @@ def audit_arguments(request: AuditRequest) -> dict[str, Any]:
 def sources_of(names: Iterable[str]) -> dict[str, str]:
     """Return the files of these modules and of all that they can import, by the path below ``module_utils``.
 
-    Comments and docstrings are left out, and four blanks become one. All lines keep their numbers.
+    Comments, docstrings, the types in signatures and most blanks are left out. All lines keep their numbers.
     """
     sources: dict[str, str] = {}
     waiting, seen = set(names), {""}
@@ -67,11 +67,24 @@ def _imports(path: str, statements: Iterable[ast.AST]) -> Iterator[str]:
             yield ".".join(parts)
 
 
-def _without_comments(source: str, statements: Iterable[ast.AST]) -> str:
+def _without_comments(source: str, statements: Sequence[ast.AST]) -> str:
     lines = source.split("\n")
+    _remove_types(lines, statements)
     for statement in statements:
         if isinstance(statement, (ast.Module, ast.ClassDef, ast.FunctionDef)) and ast.get_docstring(statement, False):
             docstring = statement.body[0]
             span = slice(docstring.lineno - 1, docstring.end_lineno)
             lines[span] = [" " * docstring.col_offset + '""', *[""] * (len(lines[span]) - 1)]
-    return re.sub(_STRING_OR_FILLER, r"\1\2", "\n".join(lines))
+    return re.sub(_STRING_OR_FILLER, r"\1\2\3", "\n".join(lines))
+
+
+def _remove_types(lines: list[str], statements: Sequence[ast.AST]) -> None:
+    """Remove the annotations of arguments and results. Those of fields define dataclasses, so they stay."""
+    types = [*(node.annotation for node in statements if isinstance(node, ast.arg)),
+             *(node.returns for node in statements if isinstance(node, ast.FunctionDef))]
+    # From right to left, so that the columns of the others stay valid.
+    for node in sorted(filter(None, types), key=lambda node: -node.col_offset):
+        line = lines[node.lineno - 1]
+        before = line[:node.col_offset]
+        if node.lineno == node.end_lineno and line.isascii() and before.endswith((": ", " -> ")):
+            lines[node.lineno - 1] = before.removesuffix(": ").removesuffix(" -> ") + line[node.end_col_offset:]

@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.node.audit_code impo
 
 _FOLDER = Path(packed_code.__file__).parent
 #: The controller's time per host grows with this. Check tests/bench/controller.py before you raise it.
-_MOST_BYTES = 600_000
+_MOST_BYTES = 550_000
 
 
 @pytest.fixture(scope="module", name="sources")
@@ -40,6 +40,8 @@ def _without_docstrings(source):
     tree = ast.parse(source)
     for node in ast.walk(tree):
         node.col_offset = node.end_col_offset = 0
+        if isinstance(node, (ast.arg, ast.FunctionDef)):
+            node.annotation = node.returns = node.end_lineno = None
         if isinstance(node, (ast.Module, ast.ClassDef, ast.FunctionDef)):
             node.end_lineno = node.end_col_offset = None
             node.body = node.body[ast.get_docstring(node) is not None:]
@@ -47,7 +49,7 @@ def _without_docstrings(source):
 
 
 @pytest.mark.slow
-def test_only_comments_and_docstrings_are_left_out(sources):
+def test_only_comments_docstrings_and_types_are_left_out(sources):
     for path, source in sources.items():
         assert _without_docstrings(source) == _without_docstrings((_FOLDER / path).read_text(encoding="utf-8")), path
 
