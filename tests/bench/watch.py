@@ -29,7 +29,7 @@ from support.tunnel_cluster import HOST_GW, tunnel_cluster
 _PER_SECOND, _SECONDS, _PREFIX = 50_000, 10, 0x12345600
 
 
-def beside_traffic(cluster):
+def beside_traffic(cluster, per_second):
     node = cluster.nodes["node2"]
     assert cluster.connects("client1", "10.96.0.2")
     run_request(node, ProbeRequest(watch=WatchOrder(_PREFIX, "bench", ["10.244.2.10"], 120)))
@@ -37,7 +37,7 @@ def beside_traffic(cluster):
         client.connect(("10.244.2.10", 8080))
         start, sent = time.monotonic(), 0
         while (elapsed := time.monotonic() - start) < _SECONDS:
-            if sent < elapsed * _PER_SECOND:
+            if sent < elapsed * per_second:
                 sent += bool(client.send(bytes(100)))
     run_request(cluster.nodes["node1"], ProbeRequest(tagged=[(_PREFIX, Connection("10.244.1.20", "10.96.0.2", 80))]))
     report = run_request(node, ProbeRequest(fetch="bench")).report
@@ -59,8 +59,10 @@ def verify(cluster, title):
 
 def main(hosts=100):
     with tempfile.TemporaryDirectory() as folder:
-        with tunnel_cluster(Path(folder), count=2) as cluster:
-            beside_traffic(cluster)
+        # The first run shows what a watcher receives in any case: the watched connection, and ARP.
+        for per_second in (0, _PER_SECOND):
+            with tunnel_cluster(Path(folder), count=2) as cluster:
+                beside_traffic(cluster, per_second)
         if not hosts:
             return
         with tunnel_cluster(Path(folder), HOST_GW, count=hosts) as cluster:
