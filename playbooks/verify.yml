@@ -62,7 +62,7 @@
         - name: Compare the node with the cluster
           metal.nodenet.node_audit:
             snapshot: "{{ fleet_snapshot }}"
-            saves: "{{ nodenet_saves | expanduser | realpath if nodenet_saves | default('') else omit }}"
+            saves: "{{ nodenet_saves | default(omit, true) }}"
             tolerance: "{{ nodenet_recheck_delay | default(omit) }}"
       rescue:
         - name: Save the error
