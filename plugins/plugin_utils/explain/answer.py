@@ -114,8 +114,9 @@ def _with_packets(predicted: Answer, question: Question, remarks: Mapping[Findin
         word, summary = UNKNOWN, f"Unknown for some paths. Real connections reach {_some(proof.watched.reached)}."
     details = answer.details if answer.word != YES or word == YES else list(_remarks(remarks))
     if proof.has_failed:
-        # That fix is to try a real connection.
-        details = [line for line in details if line != ("Fix", UNCERTAIN.fix)]
+        # The usual fix also advises a real connection.
+        details = [("Fix", "Check what the named rule does") if line == ("Fix", UNCERTAIN.fix) else line
+                   for line in details]
     is_tested = bool(proof.watched.answered or proof.has_failed or proof.working)
     caveat = "A prediction: no packet has proved it." if question.source.node else answer.caveat
     return answer._replace(
