@@ -14,6 +14,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands impo
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import check_variables
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reading import save_snapshot
+from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import wants_pod
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
 from ansible_collections.metal.nodenet.plugins.plugin_utils.step import INPUT_ERRORS, Step
@@ -38,6 +39,8 @@ class ActionModule(Step):
         if window is None:
             return result
         try:
+            # This refuses an invalid value.
+            wants_pod(self.variables.get)
             snapshot = self._input(Window(window, bool(self._task.check_mode)), source, dest, run)
         except (AnsibleError, *INPUT_ERRORS) as error:
             return {**result, "failed": True, "msg": getattr(error, "message", None) or str(error)}

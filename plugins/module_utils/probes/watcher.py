@@ -52,7 +52,8 @@ class _Watcher:
         self._reader, self._selection = HeaderReader(order, ports), Selection(order, ports, neighbours, ())
         #: The address of each socket's pod.
         self.sockets: dict[socket.socket, str] = {}
-        for source in (Source(""), *find_pods(sorted(set(order.addresses) - {order.client}), cleanup)):
+        self.pods = list(find_pods(sorted(set(order.addresses) - {order.client}), cleanup))
+        for source in (Source(""), *self.pods):
             self.sockets[cleanup.enter_context(source.run(self._open))] = source.address
         self._sightings: dict[Sighting, float] = {}
         self._asked: dict[Solicitation, float] = {}
@@ -117,8 +118,19 @@ class _Watcher:
         wanted = {*self._selection.neighbours, *map(self._exits.next_hop, {seen.destination for seen in sightings})}
         failed = [Solicitation(entry.address, "", "", entry.interface) for entry in read_neighbours()
                   if entry.state in ("failed", "incomplete") and entry.address in wanted]
+        failed += [asked for pod in self.pods for asked in pod.run(partial(_silent_gateways, pod.address))]
         return WatchReport(sightings, [*unanswered.values(), *failed], list(filter(None, self.sockets.values())),
                            self._exits.addresses, self._hidden, self._received, time.process_time())
+
+
+def _silent_gateways(pod: str) -> list[Solicitation]:
+    """Return the gateways in this namespace that do not answer. An earlier connection can have asked for them."""
+    silent = [entry for entry in read_neighbours() if entry.state in ("failed", "incomplete")]
+    if not silent:
+        return []
+    gateways = {route.gateway for routes in KernelState(read_only=True).read(NETWORK).routes.values()
+                for route in routes}
+    return [Solicitation(entry.address, pod, pod, entry.interface) for entry in silent if entry.address in gateways]
 
 
 def start_watcher(order: WatchOrder) -> None:
@@ -129,8 +141,9 @@ def start_watcher(order: WatchOrder) -> None:
             listener = cleanup.enter_context(socket.socket(socket.AF_UNIX))
             listener.bind(_address(order.name))
             listener.listen()
+            namespaces = [pod.namespace for pod in watcher.pods if pod.namespace is not None]
             run_detached(partial(_serve, watcher, listener), order.seconds,
-                         [kept.fileno() for kept in (listener, *watcher.sockets)])
+                         [kept.fileno() for kept in (listener, *watcher.sockets)] + namespaces)
     except OSError as error:
         raise NetfilterError(f"packets cannot be watched: {error}") from None
 

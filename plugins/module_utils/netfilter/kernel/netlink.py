@@ -257,7 +257,12 @@ def _list(link: Netlink, table: str, kind: int, request: bytes) -> list[dict[int
 def nft_generation() -> int:
     """Return a number that increases by one with each transaction of nftables. Raises ``OSError``."""
     with Netlink(NETLINK_NETFILTER) as link:
-        answer = link.request(nf.GET_GENERATION, bytes(_FAMILY_HEADER.size))[0]
+        return generation_on(link)
+
+
+def generation_on(link: Netlink) -> int:
+    """Like :func:`nft_generation`, with a socket that stays open."""
+    answer = link.request(nf.GET_GENERATION, bytes(_FAMILY_HEADER.size))[0]
     return int.from_bytes(dict(attributes(answer, _FAMILY_HEADER.size))[nf.GENERATION_ID], "big")
 
 

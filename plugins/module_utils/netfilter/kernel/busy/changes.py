@@ -9,7 +9,7 @@ import errno
 from dataclasses import dataclass, field
 
 from .. import nf_tables as nf
-from ..netlink import NETLINK_NETFILTER, Netlink, nft_generation, table_request, text_of
+from ..netlink import NETLINK_NETFILTER, Netlink, generation_on, table_request, text_of
 from ..nft_messages import fields_of
 
 #: The multicast group NFNLGRP_NFTABLES, as a mask.
@@ -40,15 +40,21 @@ class ChangeMonitor(Netlink):
     def __init__(self, family: str, table: str) -> None:
         super().__init__(NETLINK_NETFILTER, _GROUP, _BUFFER_BYTES)
         self._family, self._table = table_request(family, table)[0], table
+        # To close a socket can wait for the kernel's cleanup, and by then the generation is outdated.
+        self._requests = Netlink(NETLINK_NETFILTER)
         #: The last generation whose changes are known.
-        self.generation = nft_generation()
+        self.generation = generation_on(self._requests)
+
+    def __exit__(self, *exception: object) -> None:
+        with self._requests:
+            super().__exit__(*exception)
 
     def take(self) -> Changes:
         """Return what has changed since the last call.
 
         A transaction is visible before the kernel sends its notifications, so this waits for those of the newest one.
         """
-        changes, newest = Changes(), nft_generation()
+        changes, newest = Changes(), generation_on(self._requests)
         try:
             # Generations are 32-bit numbers that wrap around.
             while 0 < (newest - self.generation) % 2**32 < 2**31:
@@ -58,7 +64,7 @@ class ChangeMonitor(Netlink):
             if error.errno != errno.ENOBUFS:
                 raise
             self.discard_notifications()
-            changes.everything, self.generation = True, nft_generation()
+            changes.everything, self.generation = True, generation_on(self._requests)
         return changes
 
     def _note(self, kind: int, body: bytes, changes: Changes) -> None:
