@@ -63,6 +63,11 @@ class SavedState(NodeState):
         """Return whether a file was saved, even an empty one, and was not skipped."""
         return suffix in self._files and suffix not in self.skipped_files
 
+    def damaged_files(self, start: str = "") -> list[str]:
+        """Return the suffixes that begin with ``start`` and whose files were skipped as damaged."""
+        return [suffix for suffix, (_reason, is_damaged) in self.skipped_files.items()
+                if is_damaged and suffix.startswith(start)]
+
     def read_all(self) -> None:
         """Read each file, so that the warnings name all that cannot be used."""
         readers: list[Callable[[], object]] = [
@@ -75,18 +80,17 @@ class SavedState(NodeState):
     def lacks_rules(self, family: str) -> bool:
         """Return whether tables that probably have rules of Kubernetes or the CNI were not saved."""
         has_listing, is_partial = bool(self._listings()), set(unsaved_tables(self, family)) & set(NEEDED_TABLES)
-        skipped = [suffix for suffix, (_reason, is_damaged) in self.skipped_files.items() if is_damaged]
-        if is_partial or any(suffix.startswith(base_name(family)) for suffix in skipped):
+        if is_partial or self.damaged_files(base_name(family)):
             return True
         with suppress(BackendError):
             if any(dump.has_chain(("KUBE-SERVICES",)) for dump in self.dumps(family).values()):
-                return RULESET_FILE.suffix in skipped
+                return RULESET_FILE.suffix in self.damaged_files()
             return RULESET_FILE.suffix in self.skipped_files
         return not has_listing
 
     def lacking_network_commands(self) -> list[str]:
         """Return the commands without whose output the node's routes are not evaluated completely."""
-        return [file.command for file in self._network.lacking_files()]
+        return [file.command for file in self._network.lacking_files]
 
     def _without_copies(self, files: Sequence[InputFile]) -> list[InputFile]:
         """Return one of the files whose names differ only in their endings."""

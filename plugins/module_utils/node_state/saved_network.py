@@ -4,7 +4,7 @@
 """Puts the network of a node together from its saved files.
 
 Routes, links and addresses are needed. For all else that is missing, it assumes what lets packets pass. So the files
-show their outages, but no Yes: :meth:`SavedNetwork.lacking_files` tells what was assumed.
+show their outages, but no Yes: :attr:`SavedNetwork.lacking_files` tells what was assumed.
 """
 
 from __future__ import annotations
@@ -68,8 +68,9 @@ class SavedNetwork:
         self._routes = {family: list(dict.fromkeys(resolved(route, objects) for route in saved[_ROUTES] or ()
                                                    if route.family == family)) for family in FAMILIES}
 
+    @cached_property
     def lacking_files(self) -> list[SavedFile]:
-        """Return the files without which a trace could miss a drop."""
+        """The files without which a trace could miss a drop."""
         entries = [*self._of_link, *self._of_address]
         is_complete = {
             _LINKS: any(entry.name == "lo" and entry.has_details for entry in entries),
@@ -87,7 +88,7 @@ class SavedNetwork:
                                  and (entries := bounded(set(self._saved[file]))) is not None}
         if self._is_empty:
             return facts
-        lacking, network = self.lacking_files(), self._network()
+        lacking, network = self.lacking_files, self._network()
         has_links = {"lo"} < {entry.name for entry in (*self._of_link, *self._of_address) if entry.is_of_whole_list}
         is_usable = not lacking or (has_links and any(network.routes.values()))
         if lacking:
@@ -101,7 +102,7 @@ class SavedNetwork:
 
     @cached_property
     def _links(self) -> dict[str, Link]:
-        lacking, routes = self.lacking_files(), [*self._routes[IPV4], *self._routes[IPV6]]
+        lacking, routes = self.lacking_files, [*self._routes[IPV4], *self._routes[IPV6]]
         links = merged_links(self._of_link, self._of_address, self._saved[_PORTS] or ())
         if _ADDRESSES in lacking:
             addresses = addresses_in(routes)
@@ -116,7 +117,7 @@ class SavedNetwork:
 
     def _network(self) -> Network:
         sysctls = self._sysctls
-        if SYSCTL_FILE in self.lacking_files():
+        if SYSCTL_FILE in self.lacking_files:
             sysctls = {**_PASSING, "net.ipv4.conf.all.forwarding": sysctls.get("net.ipv4.ip_forward", "1"), **sysctls}
         links = {name: link._replace(sysctls=_link_sysctls(name, sysctls), proxy_arp=_proxy_arp(name, sysctls))
                  for name, link in self._links.items()}
@@ -137,7 +138,7 @@ class SavedNetwork:
         is_off = sysctls.get("net.ipv6.conf.all.disable_ipv6") == "1" or "net.ipv6.conf.all.forwarding" not in sysctls
         if family == IPV6 and is_off and not has_addresses:
             return None
-        has_all_tables = LOCAL_TABLE in self._tables(family) and _ROUTES not in self.lacking_files()
+        has_all_tables = LOCAL_TABLE in self._tables(family) and _ROUTES not in self.lacking_files
         if not has_all_tables and not self._main_table_suffices(family):
             return _ROUTES
         if not has_addresses:

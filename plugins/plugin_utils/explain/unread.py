@@ -63,8 +63,7 @@ def _unsaved_rules(state: SavedState, family: str) -> list[str]:
         commands.append(f"{base_name(family)}-legacy-save")
     if not state.has(NFT_TABLES):
         commands.append(RULESET_FILE.command)
-    damaged = [suffix for suffix, (_reason, is_damaged) in state.skipped_files.items() if is_damaged]
-    return list(dict.fromkeys([*commands, *(suffix for suffix in damaged if suffix.startswith(base_name(family)))]))
+    return list(dict.fromkeys([*commands, *state.damaged_files(base_name(family))]))
 
 
 def _unreadable_tables(view: NodeView) -> list[str]:
