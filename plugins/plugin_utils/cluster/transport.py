@@ -173,9 +173,10 @@ class KubeTransport:
         # Another attempt to connect can reach another server behind a balancer, so leave time for some.
         timeout = Timeout(connect=max(seconds / _CONNECTS, min(seconds, _CONNECT_SECONDS)) + _GRACE,
                           read=seconds + _GRACE)
-        response = self._pool.urlopen(method.upper(), self.server + target, headers=headers, timeout=timeout,
-                                      body=None if body is None else json.dumps(body).encode(),
-                                      retries=self._retries, preload_content=False)
+        # With a body, the method "request" of version 1 would join headers that have the same name.
+        response = self._pool.request_encode_url(
+            method.upper(), self.server + target, headers=headers, timeout=timeout, retries=self._retries,
+            body=None if body is None else json.dumps(body).encode(), preload_content=False)
         if response.status >= 300:
             with closing(response):
                 raise self._refusal(response.status, response.read(_MAX_ERROR_BYTES), str(response.reason))
