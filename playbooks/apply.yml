@@ -41,6 +41,7 @@
   vars_files:
     - vars/hosts.yml
     - vars/fleet.yml
+    - vars/window.yml
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
@@ -65,6 +66,7 @@
   vars_files:
     - vars/hosts.yml
     - vars/fleet.yml
+    - vars/window.yml
   tasks:
     - name: Compare all nodes with the plan
       when: fleet_by_plan
@@ -90,6 +92,7 @@
   vars_files:
     - vars/hosts.yml
     - vars/fleet.yml
+    - vars/window.yml
   vars:
     # A lost connection fails the task, so that the node is rolled back.
     fleet_applying: true

@@ -53,7 +53,7 @@
           nodenet_plan_node:
             cluster: "{{ fleet_snapshot.path | default('') }}"
             results_dir: "{{ nodenet_results_dir }}"
-            current_endpoints: "{{ fleet_current_endpoints }}"
+            current_endpoints: "{{ nodenet_current_endpoints | default(false) | bool }}"
       rescue:
         - name: Save the error
           ansible.builtin.import_tasks: tasks/save_error.yml

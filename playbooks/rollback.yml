@@ -18,6 +18,7 @@
   vars_files:
     - vars/hosts.yml
     - vars/fleet.yml
+    - vars/window.yml
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml

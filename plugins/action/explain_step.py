@@ -38,7 +38,7 @@ from ..plugin_utils.explain.progress import Progress
 from ..plugin_utils.explain.question import look_up
 from ..plugin_utils.files import write_private
 from ..plugin_utils.kubespray import kubespray_node_name
-from ..plugin_utils.node.audit_code import audit_arguments
+from ..plugin_utils.node.audit_code import send_request
 from ..plugin_utils.node.python import run_on_node
 from ..plugin_utils.option_variables import replacing_options
 from ..plugin_utils.pod_access.client import delete_pods
@@ -144,7 +144,8 @@ class ActionModule(ActionBase):
         if node in progress.requests:
             progress.results[node] = self._send(progress.requests.pop(node))
             return {}
-        result = self._run_on_node("node_audit", **audit_arguments(state_request(progress.follower.question)))
+        result = send_request(state_request(progress.follower.question),
+                              lambda arguments: self._run_on_node("node_audit", **arguments))
         if result.get("failed"):
             reason = one_line(error_of(result))
             progress.responses[node] = Cause(NODE_UNREACHABLE if result.get("unreachable") else RUN_FAILED,

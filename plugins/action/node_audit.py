@@ -42,7 +42,7 @@ from ..plugin_utils.cluster.pod_names import name_endpoints
 from ..plugin_utils.cluster.reduce import ReducedFile, reduce_files
 from ..plugin_utils.cluster.sources import find_on_controller
 from ..plugin_utils.files import once_per_run
-from ..plugin_utils.node.audit_code import audit_arguments
+from ..plugin_utils.node.audit_code import send_request
 from ..plugin_utils.node.python import run_on_node
 from ..plugin_utils.option_variables import rewrite_messages
 from ..plugin_utils.pod_access.connection import use_pod
@@ -191,7 +191,8 @@ class ActionModule(ActionBase):
 
     def _ask(self, request: AuditRequest) -> AuditResponse:
         """Run the module on the node."""
-        result = run_on_node(self, "metal.nodenet.node_audit", audit_arguments(request), self._variables.raw)
+        result = send_request(request, partial(run_on_node, self, "metal.nodenet.node_audit",
+                                               variables=self._variables.raw))
         if result.get("failed"):
             raise ValueError(error_of(result))
         response: AuditResponse = unpack(result["response"])

@@ -12,12 +12,17 @@ from __future__ import annotations
 import base64
 import os
 import sys
-import zlib
 from importlib import import_module
 from importlib.machinery import ModuleSpec
 from types import ModuleType
 
 PACKAGE = __name__.rpartition(".")[0]
+#: Modules of the standard library. Python can be built without the first. Ansible itself needs the second.
+SMALLEST, PORTABLE = "bz2", "zlib"
+
+
+class MissingCompression(Exception):
+    """This Python lacks the module that has packed the code."""
 
 
 class _Importer:
@@ -54,18 +59,26 @@ class _Importer:
         return next((path for path in (f"{stem}.py", f"{stem}/__init__.py") if path in self._sources), "")
 
 
-def encode(sources: dict[str, str]) -> str:
-    """Return these files as packed code. The keys are paths below ``module_utils``."""
+def encode(sources: dict[str, str], compression: str) -> str:
+    """Return files as packed code. The keys are paths below ``module_utils``. Raises :class:`MissingCompression`."""
     text = "\0".join(f"{path}\n{source}" for path, source in sorted(sources.items()))
-    return base64.b64encode(zlib.compress(text.encode(), 9)).decode()
+    return f"{compression}.{base64.b64encode(_library(compression).compress(text.encode(), 9)).decode()}"
 
 
 def import_from(code: str, *names: str) -> list[ModuleType]:
     """Import modules such as ``commands.node_audit`` from packed code. Their later imports use it, too.
 
-    ``code`` can be empty if the collection is installed.
+    ``code`` can be empty if the collection is installed. Raises :class:`MissingCompression`.
     """
     if code:
-        files = zlib.decompress(base64.b64decode(code)).decode().split("\0")
+        compression, _dot, data = code.partition(".")
+        files = _library(compression).decompress(base64.b64decode(data)).decode().split("\0")
         sys.meta_path.insert(0, _Importer(dict(file.split("\n", 1) for file in files)))
     return [import_module(f"{PACKAGE}.{name}") for name in names]
+
+
+def _library(compression: str) -> ModuleType:
+    try:
+        return import_module(compression)
+    except ImportError:
+        raise MissingCompression(compression) from None

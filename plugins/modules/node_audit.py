@@ -110,11 +110,13 @@ if __name__ == "__main__":
 from ansible.module_utils.basic import AnsibleModule
 
 from ..module_utils import _zip_import  # noqa: F401 pylint: disable=W0611
-from ..module_utils.packed_code import import_from
+from ..module_utils.packed_code import MissingCompression, import_from
 
 #: The option ``request`` has the packed code of these modules, the separator, and a packed ``AuditRequest``.
 PACKED_MODULES = ("commands.module_exit", "commands.node_audit")
 SEPARATOR = ":"
+#: The key of a result that asks for the code in another form.
+CANNOT_UNPACK = "cannot_unpack"
 
 
 def main() -> None:
@@ -132,6 +134,8 @@ def main() -> None:
     try:
         module_exit, audit = import_from(code, *PACKED_MODULES)
         module_exit.exit_with(module, lambda: {"response": audit.respond(request)})
+    except MissingCompression:
+        module.exit_json(**{CANNOT_UNPACK: True})
     finally:
         # Python would collect all objects when it exits.
         gc.freeze()

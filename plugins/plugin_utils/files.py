@@ -15,6 +15,8 @@ from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from typing import TypeVar
 
+import ansible.constants as C
+
 from ..module_utils.cluster.file import ClusterFileError
 
 _Value = TypeVar("_Value")
@@ -40,8 +42,10 @@ def write_private(path: str, data: bytes) -> None:
     try:
         with os.fdopen(handle, "wb") as file:
             file.write(data)
-            file.flush()
-            os.fsync(file.fileno())
+            # Ansible's directory of this run need not survive a crash.
+            if not path.startswith(f"{C.DEFAULT_LOCAL_TMP}/"):
+                file.flush()
+                os.fsync(file.fileno())
         os.replace(temporary, path)
     except BaseException:
         os.unlink(temporary)

@@ -15,20 +15,15 @@ from typing import Any
 
 #: The parts of a module's result that contain messages.
 _MESSAGES = ("msg", "warnings", "exception", "not_compared")
+#: A word that can be an option. Without an underscore, it counts only where it cannot be a word of the sentence.
+_OPTION = re.compile(r"(?:(?<![\w./'\"-])|(?<=argument '))[^\W_]+_\w+(?![\w/\"-])"
+                     r"|(?:^|(?<=\b[Ss]et ))[^\W_]+(?=: |\[|\.\w| to )"
+                     r"|(?:(?<=argument ')|(?<=value of ))[^\W_]+\b")
 
 
 def replacing_options(names: Mapping[str, str]) -> Callable[[str], str]:
     """Return a function that replaces options in a message. ``names``: the variable of each option."""
-    names = {option: name for option, name in names.items() if name != option}
-    if not names:
-        return lambda text: text
-    # An option without an underscore is replaced only where it cannot be a word of the sentence.
-    unusual = "|".join(re.escape(name) for name in names if "_" in name) or "(?!)"
-    words = "|".join(re.escape(name) for name in names if "_" not in name) or "(?!)"
-    option = re.compile(rf"(?:(?<![\w./'\"-])|(?<=argument '))(?:{unusual})(?![\w/\"-])"
-                        rf"|(?:^|(?<=\b[Ss]et ))(?:{words})(?=: |\[|\.\w| to )"
-                        rf"|(?:(?<=argument ')|(?<=value of ))(?:{words})\b")
-    return lambda text: option.sub(lambda found: names[found[0]], text)
+    return lambda text: _OPTION.sub(lambda word: names.get(word[0], word[0]), text)
 
 
 def rewrite_messages(result: dict[str, Any], change: Callable[[str], str]) -> dict[str, Any]:

@@ -113,8 +113,7 @@ class Options(NamedTuple):
 
     def name_variables(self, message: str) -> str:
         """Return a message of the module with the names of variables instead of those of options."""
-        # Each host has a process of its own, which would compile the pattern for all options again.
-        return replacing_options({name: text for name, text in self.variables.items() if name in message})(message)
+        return replacing_options(self.variables)(message)
 
 
 def task_options(module: str, arguments: Mapping[str, Any], variables: Variables) -> Options:

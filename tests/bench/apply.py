@@ -25,6 +25,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
+from support.commits import export_collection
 from support.fleet import TOP, cluster
 from support.node import Node, node
 
@@ -76,10 +77,7 @@ class Controller:
         collections = [os.environ["ANSIBLE_COLLECTIONS_PATH"]]
         tree = TOP
         if commit:
-            tree = folder / "collections/ansible_collections/metal/nodenet"
-            tree.mkdir(parents=True)
-            subprocess.run(["tar", "-x", "-C", tree], check=True,
-                           input=subprocess.check_output(["git", "-C", TOP, "archive", commit]))
+            tree = export_collection(commit, folder / "collections")
             collections.insert(0, str(folder / "collections"))
         self._environment = {
             **{name: text for name, text in os.environ.items() if not name.startswith("ANSIBLE_")},

@@ -1,9 +1,10 @@
 """Measure the CPU time of the controller for verify over SSH: ``python tests/bench/controller.py`` (as root).
 
-Arguments: ``[SERVICES [FEW MANY]]``. The lab has a real API server, and three nodes with kube-proxy: iptables with both
-backends, and nftables. Each playbook runs with FEW and with MANY hosts, which share these nodes. The difference
-gives the cost of one more host. The rest is the fixed cost of a run: starting Ansible, reading the cluster, building
-the module and writing the reports.
+The lab has a real API server, and three nodes with kube-proxy: iptables with both backends, and nftables. Each playbook
+runs with few and with many hosts, which share these nodes. The difference gives the cost of one more host. The rest is
+the fixed cost of a run: starting Ansible, reading the cluster, building the module and writing the reports.
+With ``--against COMMIT``, that version and this checkout run at the same time, so both meet the same changes of the
+machine's speed. The figures of the nodes are then the mean of both.
 
 Ansible uses pipelining, and the hosts of a node share its SSH connection. A handshake or a file transfer for each host
 would add the same time to ping and to verify, and so lower their ratio.
@@ -15,26 +16,33 @@ for ping. The last line of the output has what the polling costs without this li
 
 from __future__ import annotations
 
+import argparse
 import json
 import sys
 import tempfile
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, nullcontext
+from functools import partial
 from ipaddress import IPv4Address
 from pathlib import Path
+from statistics import median
 from typing import NamedTuple
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from lab import objects, readme
 from lab.cluster import Lab
+from lab.controller import HOME
 from lab.network import NUMBERS, node_address
 from support.builders import service
+from support.commits import export_collection
 from support.waiting import wait_until
 
 _CHANGES_PER_SECOND = 2
-_ROW = "{:<14} {:>6} {:>9} {:>6} {:>6} {:>8} {:>6} {:>8} {:>6} {:>5}"
-_COLUMNS = ("playbook", "fixed", "per host", "/ping", "main", "workers", "rest", "elapsed", "node", "runs")
+_ROW = "{:<14} {:<9} {:>6} {:>9} {:>6} {:>6} {:>8} {:>6} {:>8} {:>6} {:>5}  {}"
+_COLUMNS = ("playbook", "version", "fixed", "per host", "/ping", "main", "workers", "rest", "elapsed", "node", "runs",
+            "per host in each round")
 _PLAY = {"hosts": "all", "gather_facts": False, "become": True}
 _WAIT_SECONDS = 10
 _SLOW_POLLING = ("python", "-c", """
@@ -73,10 +81,10 @@ class Cost(NamedTuple):
     #: Elapsed time.
     seconds: float
     nodes: float
-    module_runs: int
+    module_runs: float
 
 
-def main(services: int = 3000, few: int = 6, many: int = 66) -> None:
+def main(services: int, few: int, many: int, against: str | None, rounds: int) -> None:
     with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
         lab = Lab(Path(folder), cleanup)
         add_services(lab, services)
@@ -85,7 +93,12 @@ def main(services: int = 3000, few: int = 6, many: int = 66) -> None:
         print("  parts: its main process, its workers with ssh, and the rest: SSH connections and recorder of changes")
         print("Also per host: elapsed seconds, CPU seconds of sshd and its processes on the node, runs of a module\n")
         print(_ROW.format(*_COLUMNS))
-        compare(lab, few, many)
+        versions = {"checkout": _SLOW_POLLING}
+        if against:
+            export_collection(against, lab.home / "other")
+            path = f"ANSIBLE_COLLECTIONS_PATH={HOME}/other:{HOME}/.ansible/collections"
+            versions[against] = ("env", path, *_SLOW_POLLING)
+        compare(lab, versions, few, many, rounds)
         print_polling(lab)
 
 
@@ -104,25 +117,30 @@ def add_services(lab: Lab, total: int) -> None:
         proxy.start()
 
 
-def compare(lab: Lab, few: int, many: int) -> None:
-    """Print one line for each playbook."""
+def compare(lab: Lab, versions: Mapping[str, Sequence[str]], few: int, many: int, rounds: int) -> None:
+    """Print one line for each playbook and version. ``versions``: the command that runs a playbook with each."""
     lab.ctl.write("ping.yml", json.dumps([{**_PLAY, "tasks": [{"ansible.builtin.ping": None}]}]))
     # Python compiles the files of Ansible and of the collection in their first run.
-    _measure(lab, "metal.nodenet.verify", 1)
+    _measure(lab, "metal.nodenet.verify", 1, versions)
     ping = 0.0
-    for title, playbook, cluster in (("ping", "ping.yml", nullcontext()),
-                                     ("verify, quiet", "metal.nodenet.verify", nullcontext()),
-                                     ("verify, busy", "metal.nodenet.verify", lab.churn(_CHANGES_PER_SECOND))):
+    for title, playbook, commands, cluster in (
+            ("ping", "ping.yml", {"": _SLOW_POLLING}, nullcontext()),
+            ("verify, quiet", "metal.nodenet.verify", versions, nullcontext()),
+            ("verify, busy", "metal.nodenet.verify", versions, lab.churn(_CHANGES_PER_SECOND))):
         with cluster as churn:
-            small, large = (_measure(lab, playbook, hosts) for hosts in (few, many))
+            runs = [{hosts: _measure(lab, playbook, hosts, commands) for hosts in (few, many)} for _ in range(rounds)]
         assert not churn or churn.changes >= 0.9 * _CHANGES_PER_SECOND * churn.seconds, "the cluster changed too slowly"
-        host = Cost(*((more - less) / (many - few) for less, more in zip(small, large)))
-        ping = ping or host.controller
-        print(_ROW.format(
-            title, f"{small.controller - few * host.controller:.1f}", f"{host.controller:.3f}",
-            f"{host.controller / ping:.1f}", f"{host.main:.3f}", f"{host.workers:.3f}",
-            f"{host.controller - host.main - host.workers:.3f}", f"{host.seconds:.2f}", f"{host.nodes:.2f}",
-            f"{host.module_runs:.2f}"), flush=True)
+        for version in commands:
+            pairs = [(run[few][version], run[many][version]) for run in runs]
+            per_host = [Cost(*((more - less) / (many - few) for less, more in zip(*pair))) for pair in pairs]
+            host = Cost(*map(median, zip(*per_host)))
+            fixed = median(small.controller for small, _large in pairs) - few * host.controller
+            ping = ping or host.controller
+            print(_ROW.format(
+                title, version, f"{fixed:.1f}", f"{host.controller:.3f}",
+                f"{host.controller / ping:.1f}", f"{host.main:.3f}", f"{host.workers:.3f}",
+                f"{host.controller - host.main - host.workers:.3f}", f"{host.seconds:.2f}", f"{host.nodes:.2f}",
+                f"{host.module_runs:.2f}", " ".join(f"{cost.controller:.3f}" for cost in per_host)), flush=True)
 
 
 def print_polling(lab: Lab) -> None:
@@ -131,11 +149,11 @@ def print_polling(lab: Lab) -> None:
     for seconds in (0, _WAIT_SECONDS):
         sleep = f"sleep {{{{ {seconds} if inventory_hostname == 'host0' else 0 }}}}"
         lab.ctl.write("wait.yml", json.dumps([{**_PLAY, "tasks": [{"ansible.builtin.command": sleep}]}]))
-        costs.append(_measure(lab, "wait.yml", 2, ("ansible-playbook", "--forks=1")).main)
+        costs.append(_measure(lab, "wait.yml", 2, {"": ("ansible-playbook", "--forks=1")})[""].main)
     print(f"\npolling without the limit: {(costs[1] - costs[0]) / _WAIT_SECONDS:.3f} CPU seconds per elapsed second")
 
 
-def _measure(lab: Lab, playbook: str, hosts: int, command: Sequence[str] = _SLOW_POLLING) -> Cost:
+def _measure(lab: Lab, playbook: str, hosts: int, versions: Mapping[str, Sequence[str]]) -> dict[str, Cost]:
     lab.ctl.write("hosts.json", json.dumps({"all": {
         "hosts": {f"host{number}": {"ansible_host": node_address(NUMBERS[number % len(NUMBERS)])}
                   for number in range(hosts)},
@@ -146,16 +164,26 @@ def _measure(lab: Lab, playbook: str, hosts: int, command: Sequence[str] = _SLOW
         node.write("/etc/sudoers.d/log", "Defaults logfile=/run/sudo.log\n")
         node.write("/run/sudo.log", "")
     before = _node_seconds(lab)
+    with ThreadPoolExecutor() as threads:
+        times = list(threads.map(partial(_run, lab, playbook, hosts), versions, versions.values()))
+    node_seconds = _node_seconds(lab) - before
+    module_runs = sum(node.exec("cat", "/run/sudo.log").count("COMMAND=") for node in lab.nodes.values())
+    return {version: Cost(*own, node_seconds / len(versions), module_runs / len(versions))
+            for version, own in zip(versions, times)}
+
+
+def _run(lab: Lab, playbook: str, hosts: int, version: str, command: Sequence[str]) -> list[float]:
+    """Return the first fields of ``Cost``. Each version has its own reports and SSH connections."""
     # These are the default arguments of ssh, except that idle connections end sooner.
-    run = lab.ctl.run("env", "ANSIBLE_SSH_ARGS=-C -o ControlMaster=auto -o ControlPersist=5s", "python", "-c", _TIME,
-                      *command, "-i", "hosts.json", playbook)
+    run = lab.ctl.run("env", "ANSIBLE_SSH_ARGS=-C -o ControlMaster=auto -o ControlPersist=5s",
+                      f"ANSIBLE_SSH_CONTROL_PATH_DIR={HOME}/ssh-{version}", "python", "-c", _TIME,
+                      *command, "-i", "hosts.json", playbook, "-e", f"nodenet_dir=reports-{version}")
     assert run.returncode == 0, run.stdout[-5000:] + run.stderr[-5000:]
     if not playbook.endswith(".yml"):
-        report = json.loads((lab.home / ".nodenet/verify.json").read_text())
+        report = json.loads((lab.home / f"reports-{version}/verify.json").read_text())
         assert report["counts"]["ok"] == hosts, report["counts"]
         assert not {"not-diagnosed", "not-judged"} & {finding["code"] for finding in report["findings"]}
-    return Cost(*map(float, run.stdout.splitlines()[-1].split()), _node_seconds(lab) - before,
-                sum(node.exec("cat", "/run/sudo.log").count("COMMAND=") for node in lab.nodes.values()))
+    return list(map(float, run.stdout.splitlines()[-1].split()))
 
 
 def _node_seconds(lab: Lab) -> float:
@@ -169,4 +197,9 @@ def _node_seconds(lab: Lab) -> float:
 
 
 if __name__ == "__main__":
-    main(*map(int, sys.argv[1:]))
+    parser = argparse.ArgumentParser(description=__doc__)
+    for argument, default in (("services", 3000), ("few", 6), ("many", 66)):
+        parser.add_argument(argument, type=int, nargs="?", default=default)
+    parser.add_argument("--against", metavar="COMMIT")
+    parser.add_argument("--rounds", type=int, default=1, help="print the medians of so many runs")
+    main(**vars(parser.parse_args()))

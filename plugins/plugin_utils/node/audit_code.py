@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import ast
 import re
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
+from importlib.util import find_spec
 from pathlib import Path
 from typing import Any
 
@@ -15,17 +16,27 @@ import ansible.constants as C
 
 from ...module_utils import packed_code
 from ...module_utils.commands.node_audit import AuditRequest, pack
-from ...modules.node_audit import PACKED_MODULES, SEPARATOR
+from ...modules.node_audit import CANNOT_UNPACK, PACKED_MODULES, SEPARATOR
 from ..files import once_per_run
 
 _FOLDER = Path(__file__).resolve().parents[2] / "module_utils"
 _STRING_OR_FILLER = r"""(?s)(\"{3}(?:[^\\]|\\.)*?\"{3}|"(?:[^"\\]|\\.)*"|'(?:[^'\\]|\\.)*')|#[^\n]*|( ) {3}|([,:]) """
 
 
-def audit_arguments(request: AuditRequest) -> dict[str, Any]:
-    """Return the arguments with which the module ``node_audit`` answers a request."""
-    code = once_per_run(C.DEFAULT_LOCAL_TMP, "code", (), lambda _name: packed_code.encode(sources_of(PACKED_MODULES)))
-    return {"request": code + SEPARATOR + pack(request)}
+def send_request(request: AuditRequest, run: Callable[[dict[str, Any]], dict[str, Any]]) -> dict[str, Any]:
+    """Return the result of the module ``node_audit`` for a request. ``run`` runs it on the node with its arguments."""
+    # The Python of the controller can lack the module, too.
+    if find_spec(f"_{packed_code.SMALLEST}"):
+        result = run(_arguments(request, packed_code.SMALLEST))
+        if not result.get(CANNOT_UNPACK):
+            return result
+    return run(_arguments(request, packed_code.PORTABLE))
+
+
+def _arguments(request: AuditRequest, compression: str) -> dict[str, Any]:
+    code = once_per_run(C.DEFAULT_LOCAL_TMP, f"code in {compression}", (),
+                        lambda _name: packed_code.encode(sources_of(PACKED_MODULES), compression))
+    return {"request": SEPARATOR.join([code, pack(request)])}
 
 
 def sources_of(names: Iterable[str]) -> dict[str, str]:

@@ -18,7 +18,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.node.audit_code impo
 
 _FOLDER = Path(packed_code.__file__).parent
 #: The controller's time per host grows with this. Check tests/bench/controller.py before you raise it.
-_MOST_BYTES = 550_000
+_MOST_BYTES = 440_000
 
 
 @pytest.fixture(scope="module", name="sources")
@@ -32,8 +32,8 @@ def _on_node(folder, sources, script):
     package.mkdir(parents=True)
     shutil.copy(packed_code.__file__, package)
     start = f"import sys; from {packed_code.__name__} import import_from; code = sys.stdin.read()\n"
-    return subprocess.run([sys.executable, "-ESB", "-c", start + script], input=packed_code.encode(sources), cwd=folder,
-                          capture_output=True, text=True, check=False)
+    return subprocess.run([sys.executable, "-ESB", "-c", start + script], cwd=folder, capture_output=True, text=True,
+                          input=packed_code.encode(sources, packed_code.SMALLEST), check=False)
 
 
 def _without_docstrings(source):
@@ -70,4 +70,4 @@ def test_a_traceback_has_file_line_and_text(tmp_path):
 
 
 def test_the_size_is_limited(sources):
-    assert len(packed_code.encode(sources)) <= _MOST_BYTES
+    assert len(packed_code.encode(sources, packed_code.SMALLEST)) <= _MOST_BYTES
