@@ -11,7 +11,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import without_ignored
 from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import audit_data, merge_audits
 from support.network_audits import audit_states, captured, states_of
-from support.tunnel_cluster import HOST_GW, tunnel_cluster
+from support.tunnel_cluster import FLANNEL, HOST_GW, tunnel_cluster
 
 DROP = "FORWARD -d 10.244.2.0/24 -j DROP"
 
@@ -44,6 +44,20 @@ def test_one_fault_is_one_finding(cluster, fault, repair, words):
     cluster.run("node2", repair)
     assert cluster.connects("client1", "10.96.0.2")
     assert not outages(audit_of(cluster))
+
+
+@pytest.mark.parametrize("cni", [HOST_GW, FLANNEL])
+def test_an_uplink_that_is_switched_off_explains_the_routes_that_went_with_it(tmp_path, cni):
+    with tunnel_cluster(tmp_path, cni, count=2) as cluster:
+        routes = cluster.nodes["node2"].exec("ip", "route", "show", "dev", "eth0", "proto", "boot").splitlines()
+        cluster.run("node2", "ip link set eth0 down")
+        assert not cluster.connects("client1", "10.96.0.2", seconds=0.1)
+        [(finding, hosts)] = outages(audit_of(cluster))
+        assert (hosts, finding.code, finding.culprit) == (["node2"], "link-down", "the link eth0 is down")
+        assert finding.fix.startswith("Bring the link up, and restore any routes")
+        cluster.run("node2", "; ".join(["ip link set eth0 up", *(f"ip route add {route}" for route in routes)]))
+        assert cluster.connects("client1", "10.96.0.2")
+        assert not outages(audit_of(cluster))
 
 
 def test_two_rules_are_two_findings(cluster):

@@ -93,6 +93,10 @@ class Workloads(NamedTuple):
     #: ``namespace/name``. They tell some labels of the pods on other nodes.
     selectors: Mapping[str, Mapping[str, str]] = {}
 
+    def is_due(self, pod: Pod) -> bool:
+        """Return whether the node has had time to set up a pod. Without a network, it may never start or settle."""
+        return not pod.is_terminating and (not self.read_at or self.read_at - pod.created >= SETTLING_SECONDS)
+
     @classmethod
     def from_json(cls, value: Sequence[Any]) -> Workloads:
         """Convert the lists that JSON makes of the tuples."""

@@ -33,7 +33,8 @@ MARTIAN = Code("martian", BROKEN, "the kernel drops packets that have a loopback
                "that arrive with an address of the node as their source (sysctl `accept_local`)",
                "Use another address, or set the sysctl to 1")
 LINK_DOWN = Code("link-down", BROKEN, "a link that the packets need is switched off or has no carrier",
-                 "Bring the link up, or remove the routes that use it")
+                 "Bring the link up, and restore any routes that it has lost. If it is no longer in use, remove the "
+                 "routes that lead through it")
 
 #: By the effect of the step in which the kernel itself drops packets.
 _KERNEL_CODES = {forwarding.LOST_REPLY: REPLY_NOT_TRANSLATED, forwarding.FORWARDING: FORWARDING_OFF,

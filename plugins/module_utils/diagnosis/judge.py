@@ -92,6 +92,8 @@ def _failure(exchange: Exchange, view: NodeView | None, may_be_intended: bool,
     if exchange.last.verdict == rules.UNKNOWN:
         return cause._replace(code=UNCERTAIN, outcome=UNKNOWN)
     cause = engine_cause(cause, view, exchange, is_essential) or cause
+    if view and cause.code == NO_ROUTE:
+        cause = view.network.with_root_cause(cause)
     if may_be_intended and cause.code in (BLOCKED, NO_ROUTE, LINK_DOWN):
         return cause._replace(code=RESTRICTED, fix=LINK_DOWN.fix if cause.code == LINK_DOWN else cause.fix)
     return cause

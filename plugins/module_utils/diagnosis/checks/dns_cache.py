@@ -16,7 +16,7 @@ from ..cause import FAILS, Cause
 from ..check import Check
 from ..clients import PODS, find_clients
 from ..judge import judge
-from ..policies.calico_pods import calico_name, is_due
+from ..networks.all_engines import engine_of
 from ..policies.denial import NETWORK_POLICY
 from ..view import NodeView
 
@@ -37,8 +37,8 @@ def _addresses(view: NodeView) -> list[str]:
 def _of_family(view: NodeView) -> Iterator[Finding]:
     listeners = [listener for listener in view.state.read(NODE_LISTENERS) or () if listener[:2] == ("udp", 53)]
     # A pod that is being replaced leaves a short gap.
-    has_pod = any(pod.labels.get("k8s-app") in _APPS and is_due(view, pod) and (pod.is_settled or not pod.is_ready)
-                  for pod in view.workloads.pods)
+    has_pod = any(pod.labels.get("k8s-app") in _APPS and view.workloads.is_due(pod)
+                  and (pod.is_settled or not pod.is_ready) for pod in view.workloads.pods)
     for address in _addresses(view):
         if not any(listener.accepts(address) for listener in listeners):
             finding = DNS_CACHE.finding(f"nothing listens on port 53 of {address}, the address of the DNS cache")
@@ -53,7 +53,7 @@ def _firewall(view: NodeView, address: str) -> Cause | None:
     causes = [judge(exchange, view=view) for client in find_clients(view)[PODS]
               for exchange in connect(view.rules, Branch(client.packets("udp", address_number(address), 53)), False)]
     is_blocked = all(cause and cause.outcome == FAILS and cause.code != NETWORK_POLICY
-                     and not (cause.step and calico_name(cause.step.chain)) for cause in causes)
+                     and not (cause.step and engine_of(cause.step)) for cause in causes)
     return causes[0] if causes and is_blocked else None
 
 

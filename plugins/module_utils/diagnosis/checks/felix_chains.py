@@ -18,7 +18,7 @@ from ..check import Check
 from ..clients import Client
 from ..intent import RESTRICTED
 from ..policies.calico_drops import POD_NOT_PROGRAMMED, blocked_range, dispatch_chain, old_chains
-from ..policies.calico_pods import LocalPod, calico_name, calico_tables, is_due, local_pods, stable_endpoints
+from ..policies.calico_pods import LocalPod, calico_name, calico_tables, local_pods, stable_endpoints
 from ..view import NodeView
 
 #: Stands for an interface that is not a pod's.
@@ -51,7 +51,11 @@ def _unprogrammed(view: NodeView, table: str, pods: list[LocalPod], hook: str = 
     endpoints = stable_endpoints(view) if pods else {}
     for local in pods:
         # Felix needs a moment for a new pod. Without its Pod, only a ready endpoint shows that it is not new.
-        if not (is_due(view, local.pod) if local.pod else local.address in endpoints and not view.workloads.pods):
+        if local.pod:
+            is_due = view.workloads.is_due(local.pod)
+        else:
+            is_due = local.address in endpoints and not view.workloads.pods
+        if not is_due:
             continue
         step = forward_drop(view, table, _packets(network_ranges(local.address), interface_names(local.interface),
                                                   single(1)), hook)

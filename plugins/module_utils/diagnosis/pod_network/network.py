@@ -14,11 +14,14 @@ from ...netfilter.kernel.routes import PAIRS, Route
 from ...node_state.parts.network import NETWORK, Network
 from ...node_state.parts.wireguard import WIREGUARD_DEVICES
 from ...trace.evaluate.connection import arrival_interface, sender
+from ...trace.evaluate.forwarding import LACKS_ROUTE
 from ...trace.evaluate.path import NodePath
 from ...trace.model.packets import NEW, Branch, Packets
 from ...trace.model.ranges import Ranges, contains, interface_names, intersect, single, subtract, union
 from ...trace.model.routing import UNICAST, Routing
 from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
+from ..cause import Cause
+from ..drops import LINK_DOWN
 from ..networks.all_cnis import hidden_dataplanes, read_cnis
 from ..networks.cni import WIREGUARD, BgpSetup, CniSign, PodPool, field_of
 from .peer_routes import PeerRoutes
@@ -231,6 +234,17 @@ class PodNetwork:
     def down_text(self, name: str) -> str:
         """Return why a link passes no packets."""
         return f"the link {name} is down" + ("" if self.links[name].up is False else " (no carrier)")
+
+    def with_root_cause(self, cause: Cause) -> Cause:
+        """Blame a missing route on the node's uplink if that is switched off. The kernel then deletes its routes."""
+        if cause.setting != LACKS_ROUTE:
+            return cause
+        for name in filter(None, map(self.link_with, self.view.options.node_ips.values())):
+            if self.links[name].up is False:
+                down = self.down_text(name)
+                return cause._replace(code=LINK_DOWN, text=f"the node has no route to other hosts, because {down}",
+                                      setting=down)
+        return cause
 
 
 def has_routes(view: NodeView) -> bool:

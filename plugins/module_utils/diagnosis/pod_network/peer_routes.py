@@ -172,7 +172,8 @@ class PeerRoutes:
         if route.type != UNICAST:
             if route.network:
                 text = f"the route `{route.type} {route.network}` discards the packets for {self.describe(to_peer)}"
-            return to_peer._replace(cause=Cause(NO_ROUTE, text, setting=unroutable_reason(route)))
+            cause = Cause(NO_ROUTE, text, setting=unroutable_reason(route))
+            return to_peer._replace(cause=network.with_root_cause(cause))
         instead = f"the gateway {route.gateway}" if route.gateway else ", ".join(route.interfaces)
         text += f", so their packets go to {instead}"
         if expected:

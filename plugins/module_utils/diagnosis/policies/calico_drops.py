@@ -17,7 +17,7 @@ from ..cause import UNCERTAIN, UNKNOWN, Cause
 from ..intent import RESTRICTED
 from ..view import NodeView
 from .calico_comments import endpoint_chain, policy_chain, read_denial
-from .calico_pods import calico_name, is_due, live_table, local_pods
+from .calico_pods import calico_name, live_table, local_pods
 from .titles import address_in
 
 POD_NOT_PROGRAMMED = Code(
@@ -117,7 +117,7 @@ def _unknown_interface(drop: Cause, view: NodeView | None, exchange: Exchange) -
     pod = next((local.pod for local in local_pods(view) if local.interface == interface), None)
     title = pod.title if pod else address_in(view, packets.destination if is_incoming else packets.source)
     text = f"Felix has not programmed the pod {title}, so Calico drops its packets as those of the unknown interface "
-    if pod and not is_due(view, pod):
+    if pod and not view.workloads.is_due(pod):
         return drop._replace(code=UNCERTAIN, outcome=UNKNOWN, preposition="", fix="Ask again in a minute",
                              text=f"{text}{interface}. The pod is just starting or ending")
     return drop._replace(code=POD_NOT_PROGRAMMED, preposition="", text=text + interface)

@@ -10,7 +10,7 @@ import re
 from collections.abc import Collection
 from typing import NamedTuple
 
-from ...cluster.workloads import SETTLING_SECONDS, Pod
+from ...cluster.workloads import Pod
 from ...felix.detect.sources import configuration_of
 from ...netfilter.kernel.backend import LEGACY_SUFFIX
 from ...trace.model.ranges import contains
@@ -69,12 +69,6 @@ def local_pods(view: NodeView) -> list[LocalPod]:
                 if route.type == UNICAST and not route.gateway and route.interfaces:
                     pods.append(LocalPod(route.interfaces[0], address, pod))
     return [*pods, *(LocalPod(name, address, None) for name, address in routed.items())]
-
-
-def is_due(view: NodeView, pod: Pod) -> bool:
-    """Return whether Felix has had time for a pod. Without a network, the pod may never start or settle."""
-    read_at = view.workloads.read_at
-    return not pod.is_terminating and (not read_at or read_at - pod.created >= SETTLING_SECONDS)
 
 
 def stable_endpoints(view: NodeView) -> dict[str, set[str]]:

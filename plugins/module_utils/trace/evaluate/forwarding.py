@@ -21,6 +21,8 @@ from ..model.values import LOOPBACK, network_ranges
 #: The effects of steps in which the kernel itself drops packets.
 FORWARDING, UNROUTABLE, REVERSE_PATH, MARTIAN = "forwarding-off", "no-route", "rp-filter", "martian"
 BRIDGE, LOST_REPLY, LINK_DOWN = "bridge-netfilter-off", "reply-not-translated", "link-down"
+#: The setting that decides if no route matches at all.
+LACKS_ROUTE = "there is no route to the destination"
 _BRIDGES_ANYWAY = Assumption("it bridges translated packets although forwarding is off", "the version of the kernel")
 
 
@@ -112,7 +114,7 @@ def _without_route(branch: Branch) -> Verdict | None:
 def unroutable_reason(route: Route) -> str:
     """Return why a route passes no packets."""
     if route.type in (NO_ROUTE.type, UNICAST, *RECEIVED):
-        return "there is no route to the destination"
+        return LACKS_ROUTE
     if not route.network:
         return f"the routing rule {route.metric} (ip rule) has the action {route.type}"
     table = "" if route.table == MAIN_TABLE else f" table {table_name(route.table)}"
