@@ -13,7 +13,11 @@ import hashlib
 import json
 import os
 import re
+import select
+import signal
 import socket
+import subprocess
+import sys
 import threading
 import time
 from contextlib import closing, contextmanager, suppress
@@ -23,7 +27,7 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster import listing
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit import recorder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.audit import change_log, recorder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import UNANSWERED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.history import History
 from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
@@ -195,12 +199,21 @@ def test_the_recorder_tells_all_readers_that_a_confirmation_is_overdue(tmp_path,
         wait_until(lambda: not last_problem(), "the log is confirmed")
 
 
-def test_a_command_whose_stream_has_only_pings_ends():
+def test_a_reader_does_not_wait_for_ever_for_a_recorder_that_confirms_nothing(tmp_path, monkeypatch):
+    monkeypatch.setattr(change_log, "PATIENCE", 0.1)
+    monkeypatch.setattr(change_log.ChangeLog, "_ask", lambda _log: "")
+    (tmp_path / "log").write_text('["", 0, []]\n')
+    assert change_log.ChangeLog(str(tmp_path / "log"), 0).wait_for(time.monotonic()) == UNANSWERED
+
+
+@pytest.mark.parametrize(("start", "piece"), [(b"", b"\x89\0"), (b"\x82\x7e\xff\xff", b"x"), (b"\2\1x", b"\0\1x")],
+                         ids=["pings", "one frame", "fragments"])
+def test_a_command_whose_stream_only_drips_ends(start, piece):
     def answer(request):
         key = re.search(rb"Sec-WebSocket-Key: (\S+)", request)[1] + b"258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
         return drip(b"HTTP/1.1 101 OK\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Protocol: "
                     b"v4.channel.k8s.io\r\nSec-WebSocket-Accept: %s\r\n\r\n"
-                    % base64.b64encode(hashlib.sha1(key).digest()), b"\x89\0")(request)
+                    % base64.b64encode(hashlib.sha1(key).digest()) + start, piece)(request)
 
     with (server(answer, timeout=60) as (api, _requests), connected(api) as new_transport,
           pytest.raises(ApiError, match="the connection ended before the command")):
@@ -241,6 +254,33 @@ def test_a_credential_plugin_that_hangs_is_ended_with_its_children(tmp_path):
         os.set_blocking(pipe, True)
         # This returns when no process has the pipe open any more.
         assert output.read() == b"started\n"
+    assert requests == []
+
+
+def test_a_credential_plugin_ends_with_the_process_group_of_its_task(tmp_path):
+    os.mkfifo(tmp_path / "pipe")
+    with server(silence, timeout=600) as (api, _requests):
+        options = kubeconfig(api, f"sleep 600 > {tmp_path}/pipe")
+        script = f"from {read_api.__module__} import read_api; read_api(['Node'], warnings=[], **{options!r})"
+        with (subprocess.Popen([sys.executable, "-c", script], stdin=subprocess.DEVNULL, process_group=0) as task,
+              open(tmp_path / "pipe", "rb") as output):
+            os.killpg(task.pid, signal.SIGKILL)
+            assert select.select([output], [], [], 30)[0], "the plugin still has the pipe open"
+
+
+@pytest.mark.parametrize(("option", "field"), [
+    ("ca_cert", "certificate-authority"), ("client_cert", "client-certificate"), ("client_key", "client-key")])
+def test_an_empty_certificate_file_is_an_error_and_no_reason_to_use_defaults(tmp_path, option, field):
+    (tmp_path / "empty").touch()
+    with server(silence, "https") as (api, requests):
+        with pytest.raises(ClusterFileError, match=f"api.{option}: the file is empty"):
+            read_nodes({**api, option: f"{tmp_path}/empty"})
+        options = kubeconfig(api, "")
+        options["kubeconfig"]["users"][0]["user"] = {"token": "secret"}
+        kind = "cluster" if option == "ca_cert" else "user"
+        options["kubeconfig"][f"{kind}s"][0][kind][field] = f"{tmp_path}/empty"
+        with pytest.raises(ClusterFileError, match=f"the file in {field} is empty"):
+            read_nodes(options)
     assert requests == []
 
 

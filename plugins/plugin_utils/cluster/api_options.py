@@ -46,10 +46,13 @@ class ApiOptions:
         if not self.get(option):
             return self.context.content(_FILES[option])
         try:
-            return Path(self.get(option)).expanduser().read_text(encoding="utf-8", errors="replace")
+            content = Path(self.get(option)).expanduser().read_text(encoding="utf-8", errors="replace")
         except OSError as error:
             # The value can be a key instead of its path.
             raise ClusterFileError(f"api.{option}: the file cannot be read: {error.strerror}") from None
+        if not content:
+            raise ClusterFileError(f"api.{option}: the file is empty")
+        return content
 
     @property
     def verifies_server(self) -> bool:

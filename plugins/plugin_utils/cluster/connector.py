@@ -40,15 +40,17 @@ class Connector:
 
     def pool(self, credentials: Credentials) -> Any:
         """Return a pool manager of urllib3."""
+        return self._pool(self._tls_options(credentials))
+
+    def _pool(self, tls: dict[str, Any]) -> Any:
         from urllib3 import PoolManager, ProxyManager
 
-        tls = self._tls_options(credentials)
         if not self.proxy:
             return PoolManager(**tls)
         if self.proxy.scheme.startswith("socks"):
             return _socks_pool(self.proxy, tls)
         if self.proxy.scheme == "https":
-            tls["proxy_ssl_context"] = self._trust()
+            tls = {**tls, "proxy_ssl_context": self._trust()}
             tls["proxy_ssl_context"].load_default_certs()
         return ProxyManager(without_credentials(self.proxy.geturl()), proxy_headers=self._proxy_headers(self.proxy),
                             **tls)
@@ -63,7 +65,7 @@ class Connector:
             return tls["ssl_context"].wrap_socket(plain, server_hostname=self._server_name) if tls else plain
         kind = HTTPSConnection if tls else HTTPConnection
         if self.proxy:
-            pool = self.pool(credentials)
+            pool = self._pool(tls)
             connection = kind(*address_of(self.proxy), timeout=seconds, proxy=pool.proxy,
                               proxy_config=pool.proxy_config, **tls)
             # Only version 2 of urllib3 has this argument.

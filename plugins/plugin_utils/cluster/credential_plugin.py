@@ -12,16 +12,15 @@ import base64
 import json
 import math
 import os
-import signal
 import subprocess
 import tempfile
 from collections.abc import Mapping
-from contextlib import suppress
 from datetime import datetime
 from typing import Any, NamedTuple
 
 from ...module_utils.cluster.file import ClusterFileError
 from ...module_utils.messages import printable
+from ..node.processes import kill_with_descendants
 from .api_options import ApiOptions
 from .kubeconfig import checked_token
 
@@ -77,11 +76,10 @@ def _request(options: ApiOptions, is_interactive: bool) -> str:
 
 def _output(argv: list[str], environment: Mapping[str, str], is_interactive: bool, seconds: float,
             subject: str) -> bytes:
-    # Only with a group of its own can its children be ended, too. But then it could not read from a terminal.
-    has_group = not os.isatty(0)
+    # It stays in the process group of the task, so it can read from the terminal, and ends with a cancelled run.
     with tempfile.TemporaryFile() as errors, subprocess.Popen(
             argv, env=environment, stdin=None if is_interactive else subprocess.DEVNULL, stdout=subprocess.PIPE,
-            stderr=None if os.isatty(2) else errors, process_group=0 if has_group else None) as process:
+            stderr=None if os.isatty(2) else errors) as process:
         try:
             output: bytes = process.communicate(timeout=seconds)[0]
             if not process.returncode:
@@ -92,8 +90,7 @@ def _output(argv: list[str], environment: Mapping[str, str], is_interactive: boo
                        "increase the option timeout")
         finally:
             if process.returncode is None:
-                with suppress(OSError):
-                    (os.killpg if has_group else os.kill)(process.pid, signal.SIGKILL)
+                kill_with_descendants([process.pid])
         errors.seek(0)
         message = _short(errors.read(1 << 20).decode(errors="replace"))
     raise ClusterFileError(f"{subject} {problem}" + (f". It printed: {message}" if message else ""))

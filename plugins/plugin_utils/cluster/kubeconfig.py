@@ -50,11 +50,13 @@ class KubeContext(NamedTuple):
     def content(self, field: str) -> str:
         """Return a certificate or key, from the kubeconfig or its own file. Raises ``ClusterFileError``."""
         entry = self.cluster if field == "certificate-authority" else self.user
-        data, path = entry.get(f"{field}-data"), entry.get(field)
+        data, path = entry.get(f"{field}-data"), entry.get(field, "")
+        if not data and not path:
+            return ""
         try:
-            if data:
-                return base64.b64decode(data).decode()
-            return Path(path).read_text(encoding="utf-8") if path else ""
+            if content := base64.b64decode(data).decode() if data else Path(path).read_text(encoding="utf-8"):
+                return content
+            problem = f"{field}-data is not a text in Base64" if data else f"the file in {field} is empty"
         except OSError as error:
             # The value can be a key instead of its path.
             problem = f"the file in {field} cannot be read: {error.strerror}"

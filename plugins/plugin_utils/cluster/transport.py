@@ -164,9 +164,11 @@ class KubeTransport:
         from urllib3.response import HTTPHeaderDict  # type: ignore[attr-defined]
 
         # An open connection would keep the old client certificate.
-        if credentials != self._credentials or time.monotonic() > self._used_at + _IDLE_SECONDS:
+        if credentials != self._credentials:
             self.close()
             self._pool, self._credentials = self._connector.pool(credentials), credentials
+        elif time.monotonic() > self._used_at + _IDLE_SECONDS:
+            self.close()
         self._used_at = time.monotonic()
         headers = HTTPHeaderDict([*self._connector.headers(credentials), ("Accept", "application/json"),
                                   ("Content-Type", "application/json")])

@@ -9,7 +9,7 @@ import os
 import signal
 import subprocess
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from pathlib import Path
 from typing import Any
@@ -20,15 +20,21 @@ _TIMEOUT = 10
 
 def kill_commands() -> None:
     """Kill the children of this process with their descendants: ssh, or the module of a local connection."""
-    children = defaultdict(list)
-    for pid, parent in _parents():
-        children[parent].append(pid)
     doomed = []
-    for pid in children[os.getpid()]:
+    for pid, parent in _parents():
         with suppress(OSError):
             # A child in another session serves all hosts, see background/client.py.
-            if os.getsid(pid) == os.getsid(0):
+            if parent == os.getpid() and os.getsid(pid) == os.getsid(0):
                 doomed.append(pid)
+    kill_with_descendants(doomed)
+
+
+def kill_with_descendants(pids: Iterable[int]) -> None:
+    """Kill some processes, and all that they have started."""
+    children: dict[int, list[int]] = defaultdict(list)
+    for pid, parent in _parents():
+        children[parent].append(pid)
+    doomed = list(pids)
     while doomed:
         pid = doomed.pop()
         doomed += children.pop(pid, ())

@@ -13,9 +13,11 @@ import json
 import time
 from collections.abc import Iterator
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from ...module_utils.cluster.api_client import ApiError
+from ..cluster.time_limit import NoAnswer, Work
 from ..cluster.transport import KubeTransport
 from .manifests import CONTAINER
 from .model import Output
@@ -30,24 +32,17 @@ _PING_SECONDS = 5
 
 def run_command(transport: KubeTransport, pod_path: str, command: str, stdin: bytes, timeout: float) -> Output:
     """Return the result of a shell command. ``timeout``: the seconds that it may take. Raises ``ApiError``."""
-    from websocket import WebSocketException
-
     # This version of the protocol, which all clusters have, cannot close the input.
     argv = ["sh", "-c", f'head -c {len(stdin)} | sh -c "$1"', "sh", command] if stdin else ["sh", "-c", command]
     query = [("container", CONTAINER), *(("command", word) for word in argv), ("stdout", "true"), ("stderr", "true"),
              ("stdin", "true" if stdin else "false")]
     received = {channel: bytearray() for channel in (_STDOUT, _STDERR, _STATUS)}
     stream = transport.websocket(f"{pod_path}/exec", query, _PROTOCOL)
-    deadline = time.monotonic() + timeout
+    work = Work(partial(_exchange, stream, stdin, timeout), timeout, time.monotonic() + timeout)
     try:
-        stream.settimeout(timeout)
-        # A command may end before it has read its input. Its output tells why.
-        with suppress(OSError, WebSocketException):
-            for start in range(0, len(stdin), _MESSAGE_BYTES):
-                stream.send_binary(_STDIN + stdin[start:start + _MESSAGE_BYTES])
         # Only the status shows whether the output is complete.
-        with suppress(OSError, WebSocketException):
-            for message in _messages(stream, deadline):
+        with suppress(NoAnswer):
+            for message in work.values():
                 if message[:1] in received:
                     received[message[:1]] += message[1:]
     finally:
@@ -55,19 +50,26 @@ def run_command(transport: KubeTransport, pod_path: str, command: str, stdin: by
     return Output(_exit_code(bytes(received[_STATUS])), bytes(received[_STDOUT]), bytes(received[_STDERR]))
 
 
-def _messages(stream: Any, deadline: float) -> Iterator[bytes]:
-    """Yield the messages until the stream ends. Pings keep a balancer from cutting it while the command is silent."""
-    from websocket import ABNF, WebSocketTimeoutException
+def _exchange(stream: Any, stdin: bytes, timeout: float) -> Iterator[bytes]:
+    """Send the input, and yield the messages until the stream ends."""
+    from websocket import ABNF, WebSocketException, WebSocketTimeoutException
 
-    while stream.connected and (rest := deadline - time.monotonic()) > 0:
-        stream.settimeout(min(rest, _PING_SECONDS))
-        try:
-            kind, message = stream.recv_data(control_frame=True)
-        except WebSocketTimeoutException:
-            stream.ping()
-            continue
-        if kind == ABNF.OPCODE_BINARY:
-            yield message
+    # A command may end before it has read its input. Its output tells why.
+    with suppress(OSError, WebSocketException):
+        stream.settimeout(timeout)
+        for start in range(0, len(stdin), _MESSAGE_BYTES):
+            stream.send_binary(_STDIN + stdin[start:start + _MESSAGE_BYTES])
+    with suppress(OSError, WebSocketException):
+        stream.settimeout(_PING_SECONDS)
+        while stream.connected:
+            try:
+                kind, message = stream.recv_data(control_frame=True)
+            except WebSocketTimeoutException:
+                # A balancer may cut the connection while the command is silent.
+                stream.ping()
+                continue
+            if kind == ABNF.OPCODE_BINARY:
+                yield message
 
 
 def _exit_code(text: bytes) -> int:
