@@ -50,3 +50,12 @@ def test_a_healthy_cluster_is_ok_and_an_outage_has_its_cause(tmp_path, save, cni
         cluster.run("node1", fault)
         assert not cluster.connects("client1", "10.96.0.2", seconds=0.5)
         assert alarms_of(audited(tmp_path / "broken"))["node1", code].severity == "broken"
+
+
+def test_the_checks_that_need_an_unsaved_table_are_named(tmp_path):
+    with tunnel_cluster(tmp_path, FLANNEL, count=2) as cluster:
+        files = {name: text for name, text in pasted("node1", cluster.nodes["node1"]).items() if "nft_-S" not in name}
+        pack_files(tmp_path / "saves", files)
+        audit = audit_states(cluster.items, {"node1": find_node(str(tmp_path / "saves"), "node1").state()}, tmp_path)
+    notes = [finding.evidence for finding in audit.hosts["node1"].findings if finding.code == "not-diagnosed"]
+    assert any("not checked without all ipv4 tables" in note and "outside" in note for note in notes), notes

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 import gzip
 import json
+import os
 import shutil
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -198,6 +200,39 @@ def test_the_content_tells_the_command(host, complete, tmp_path, commands, form)
     state = SavedState(str(tmp_path / "node"))
     assert values_of(state) == values_of(SavedState(complete))
     assert all("skipped a prompt" in warning for warning in state.warnings)
+
+
+@pytest.mark.parametrize(("plain", "whole"), ["46", "64"])
+def test_all_tables_of_one_family_say_nothing_about_the_other(host, tmp_path, plain, whole):
+    command = f"(ip -{plain} -j route; ip -{whole} -j route show table all)"
+    state = SavedState(save_network(host, tmp_path / "node", ip_route=command))
+    assert state.lacking_network_commands(f"ipv{plain}") == ["ip -d -j route show table all"]
+    assert state.lacking_network_commands(f"ipv{whole}") == []
+    assert f"ipv{whole}" in state.read(NETWORK).routes
+    assert any("table all" in warning for warning in state.warnings)
+
+
+@pytest.mark.parametrize("name", ["node.iptables-legacy-save", "node.wg-show", "node_routes.txt"])
+@pytest.mark.parametrize("create", [os.mkfifo, partial(os.symlink, "gone")], ids=["pipe", "broken link"])
+def test_what_is_no_regular_file_is_named(path, name, create):
+    Path(path).with_name(name).unlink(missing_ok=True)
+    create(Path(path).with_name(name))
+    state = SavedState(path, skips_bad_files=True)
+    state.read_all()
+    assert any(name in warning for warning in state.warnings)
+
+
+def test_two_different_outputs_of_one_command_are_named(path):
+    def warnings():
+        state = SavedState(path)
+        state.read_all()
+        return state.warnings
+
+    shutil.copy(f"{path}.ip-route.json", f"{path}_routes.txt")
+    assert not warnings()
+    edit(f"{path}_routes.txt", lambda routes: routes[1:])
+    [warning] = warnings()
+    assert "node.ip-route.json, node_routes.txt" in warning and "different times" in warning
 
 
 def test_missing_rules_of_ipv6_are_named(path):

@@ -86,13 +86,16 @@ def _family_findings(view: NodeView, summary: Summary) -> list[Finding]:
     has_services, findings = view.has_services, []
     checks = [check for check in CHECKS
               if check.of_family and (has_services or not check.needs_services) and check.applies(view)]
-    if view.state.lacks_rules(view.family):
+    unchecked = [check.subject for check in checks if check.needs_all_rules]
+    if unchecked and view.state.lacks_rules(view.family):
+        findings.append(NOT_DIAGNOSED.finding(f"not checked without all {view.family} tables: {', '.join(unchecked)}"))
         checks = [check for check in checks if not check.needs_all_rules]
     if view.rules.routing and not view.pod_routes:
         # Its CNI has not started, or the node is not meant to reach pods.
         checks = [check for check in checks if not check.needs_pod_routes]
         if has_services:
-            findings = [NOT_DIAGNOSED.finding(f"delivery is not checked, because no {view.family} route leads to pods")]
+            findings.append(
+                NOT_DIAGNOSED.finding(f"delivery is not checked, because no {view.family} route leads to pods"))
 
     for name, part in view.rules.native.items():
         if part.listing.is_dormant and "KUBE-SERVICES" in part.listing.chains:

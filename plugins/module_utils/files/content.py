@@ -44,6 +44,11 @@ class InputFile(NamedTuple):
     title: str
 
 
+def is_special(path: str) -> bool:
+    """Return whether a path is no file, such as a pipe, whose read may never end. A broken link fails when read."""
+    return os.path.exists(path) and not os.path.isfile(path)
+
+
 def read_bytes(path: str) -> bytes:
     """Return the content of a file as it is. Raises :class:`InputError`."""
     try:

@@ -7,9 +7,10 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property, partial
+from itertools import combinations
 from typing import Any, TypeVar
 
 from ..files.content import NO_MEMORY, IncompleteOutput, InputError, InputFile, check_not_redacted, read_text
@@ -88,9 +89,9 @@ class SavedState(NodeState):
             return RULESET_FILE.suffix in self.skipped_files
         return not has_listing
 
-    def lacking_network_commands(self) -> list[str]:
+    def lacking_network_commands(self, family: str) -> list[str]:
         """Return the commands without whose output the node's routes are not evaluated completely."""
-        return [file.command for file in self._network.lacking_files]
+        return [file.command for file in self._network.lacking_for([family])]
 
     def _without_copies(self, files: Sequence[InputFile]) -> list[InputFile]:
         """Return one of the files whose names differ only in their endings."""
@@ -173,6 +174,11 @@ class SavedState(NodeState):
                         if (content := self._read(file, saved.suffix, saved.parse)) is not None]
             if not contents:
                 raise self._missing(saved.suffix)
+            # The files of a bundle are from one moment.
+            if not self.bundle and any(_overlap(*pair) for pair in combinations(contents, 2)):
+                self.warnings.append(f"These files have different output of {saved.command}, and were combined: "
+                                     f"{_names(self._files[saved.suffix])}. If they were saved at different times, "
+                                     "keep only one")
             if isinstance(contents[0], list):
                 return [entry for content in contents for entry in content]
             return {key: value for content in reversed(contents) for key, value in content.items()}
@@ -221,6 +227,11 @@ def unsaved_tables(node: NodeState, family: str) -> list[str]:
         return [name for tool in node.tools(family).by_backend.values() for name in tool.unsaved_tables]
     except BackendError:
         return []
+
+
+def _overlap(first: Iterable[object], second: Iterable[object]) -> bool:
+    """Return whether two parsed files are neither equal nor separate parts, such as those of two families."""
+    return first != second and not set(map(repr, first)).isdisjoint(map(repr, second))
 
 
 def _names(files: Sequence[InputFile]) -> str:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from ..files.content import InputError, InputFile, read_text
+from ..files.content import InputError, InputFile, is_special, read_text
 from ..files.terminal import is_terminal_line
 from ..netfilter.saved import ip_text
 from ..netfilter.saved.ipsets import read_ipsets
@@ -115,9 +115,9 @@ def find_node_files(path: str, readable: Callable[[InputFile], InputFile] = lamb
     files: dict[str, list[InputFile]] = {}
     for name, parts in names.items():
         file = InputFile(os.path.join(folder, name), os.path.join(folder, name))
-        if not os.path.isfile(file.path):
+        if os.path.isdir(file.path):
             continue
-        if parts and parts.node == node:
+        if parts and parts.node == node and not is_special(file.path):
             file = readable(file)
             files.setdefault(parts.suffix_for(file.path), []).append(file)
         elif not any(is_named_after(other, name) for other in others):

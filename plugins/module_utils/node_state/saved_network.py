@@ -70,12 +70,16 @@ class SavedNetwork:
 
     @cached_property
     def lacking_files(self) -> list[SavedFile]:
-        """The files without which a trace could miss a drop."""
+        """The files without which a trace could miss a drop, in any family that has routes."""
+        return self.lacking_for([family for family in FAMILIES if self._routes[family]] or FAMILIES)
+
+    def lacking_for(self, families: Sequence[str]) -> list[SavedFile]:
+        """Return the files without which a trace in these families could miss a drop."""
         entries = [*self._of_link, *self._of_address]
         is_complete = {
             _LINKS: any(entry.name == "lo" and entry.has_details for entry in entries),
             _ADDRESSES: {"lo"} < {entry.name for entry in self._of_address if entry.has_addresses},
-            _ROUTES: {LOCAL_TABLE} < self._tables(IPV4) | self._tables(IPV6),
+            _ROUTES: all(map(self._has_all_tables, families)),
             _RULES[IPV4]: bool(self._rules[IPV4]),
             # Only in a complete list does a missing net.bridge mean that br_netfilter is not loaded.
             SYSCTL_FILE: any(name.startswith("net.core.") for name in self._sysctls) and all(
@@ -99,6 +103,10 @@ class SavedNetwork:
 
     def _tables(self, family: str) -> set[int]:
         return {route.table for route in self._routes[family]}
+
+    def _has_all_tables(self, family: str) -> bool:
+        """Return whether the routes are those of ``table all``. A family that is not in use has only local ones."""
+        return LOCAL_TABLE in self._tables(family) and {LOCAL_TABLE} < self._tables(IPV4) | self._tables(IPV6)
 
     @cached_property
     def _links(self) -> dict[str, Link]:
@@ -138,8 +146,7 @@ class SavedNetwork:
         is_off = sysctls.get("net.ipv6.conf.all.disable_ipv6") == "1" or "net.ipv6.conf.all.forwarding" not in sysctls
         if family == IPV6 and is_off and not has_addresses:
             return None
-        has_all_tables = LOCAL_TABLE in self._tables(family) and _ROUTES not in self.lacking_files
-        if not has_all_tables and not self._main_table_suffices(family):
+        if not self._has_all_tables(family) and not self._main_table_suffices(family):
             return _ROUTES
         if not has_addresses:
             return _ADDRESSES

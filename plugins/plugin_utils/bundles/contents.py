@@ -14,7 +14,7 @@ from typing import NamedTuple, NoReturn
 import ansible.constants as C
 
 from ...module_utils.cluster.file import ClusterFileError
-from ...module_utils.files.content import InputFile
+from ...module_utils.files.content import InputFile, is_special
 from ...module_utils.messages import printable
 from ...module_utils.node_state.saved_names import UNKNOWN, split_name
 from ..files import once_per_run
@@ -91,8 +91,7 @@ def _directory(top: str) -> Iterator[tuple[str, str]]:
         if is_bundle_archive(name) and not os.path.isdir(re.sub(r"\.(?:tar\.)?\w+$", "", path)):
             yield from ((f"{name}/{inner}", where) for inner, where in _archive(path).items())
         else:
-            # Reading a pipe or a device may never end. A broken link is reported when it is read.
-            yield name, path if os.path.isfile(path) or not os.path.exists(path) else ""
+            yield name, "" if is_special(path) else path
 
 
 def _archive(path: str) -> dict[str, str]:

@@ -29,7 +29,7 @@ def unread_input(view: NodeView) -> Cause | None:
     """Return a cause that asks for all that a trace through the node lacks."""
     state = view.state
     if isinstance(state, SavedState):
-        commands = [*_unsaved_rules(state, view.family), *state.lacking_network_commands()]
+        commands = [*_unsaved_rules(state, view.family), *state.lacking_network_commands(view.family)]
         if commands:
             return open_cause(f"the saved files lack the output of: {'; '.join(commands)}", _SAVE)
     if tables := _unreadable_tables(view):

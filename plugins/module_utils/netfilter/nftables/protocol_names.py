@@ -7,7 +7,8 @@ from __future__ import annotations
 
 import re
 
-_NAMES = {"1": "icmp", "6": "tcp", "17": "udp", "58": "ipv6-icmp", "132": "sctp"}
+PROTOCOLS = {1: "icmp", 6: "tcp", 17: "udp", 58: "ipv6-icmp", 132: "sctp"}
+_NAMES = {str(number): name for number, name in PROTOCOLS.items()}
 _PROTOCOL_KEYS = ("inet_proto", "meta l4proto", "ip protocol", "ip6 nexthdr")
 #: Matches comments, so that the other half of a pattern does not match inside of them.
 _QUOTED = r'"[^"\n]*"|'

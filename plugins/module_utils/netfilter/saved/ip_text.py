@@ -30,7 +30,7 @@ _METRICS = ("mtu", "window", "rtt", "rttvar", "ssthresh", "cwnd", "advmss", "reo
 _RULE_FIELDS = {"from": "src", "to": "dst", "lookup": "table", "suppress_prefixlength": "suppress_prefixlen",
                 "proto": "protocol", "realms": "flow_to", "uidrange": "uid_start"}
 #: The lines of a link that do not begin with its kind.
-_NO_KIND = ("alias", "altname", "inet", "inet6", "valid_lft", "vf")
+_NO_KIND = ("alias", "altname", "valid_lft", "vf")
 
 
 class TextForm(NamedTuple):

@@ -74,9 +74,8 @@ def _statements(text: str) -> Iterator[tuple[int, str]]:
     for number, line in enumerate(map(str.strip, text.split("\n")), 1):
         if not line or line[0] == "#":
             continue
-        if "\xa0" in line:
-            # Web pages have no-break spaces.
-            line = line.replace("\xa0", " ")
+        # Web pages have no-break spaces.
+        line = line.replace("\xa0", " ")
         if "  " in line:
             # In a rule of iptables, nft prints an empty word in place of the comment.
             line = re.sub(r'("[^"]*")| (?= )', r"\1", line)

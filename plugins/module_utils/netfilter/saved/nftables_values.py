@@ -12,12 +12,12 @@ from functools import lru_cache
 
 from ...files.content import IncompleteOutput
 from ...messages import short_repr
+from ..nftables.protocol_names import PROTOCOLS
 
-_PROTOCOLS = {1: "icmp", 6: "tcp", 17: "udp", 58: "ipv6-icmp", 132: "sctp"}
 #: In JSON, some versions swap the two bytes.
 _ETHER_TYPES = {0x0800: "ip", 0x0008: "ip", 0x86DD: "ip6", 0xDD86: "ip6", 0x0806: "arp", 0x0608: "arp"}
 _NAMES = {
-    "meta l4proto": _PROTOCOLS, "ip protocol": _PROTOCOLS, "ip6 nexthdr": _PROTOCOLS,
+    "meta l4proto": PROTOCOLS, "ip protocol": PROTOCOLS, "ip6 nexthdr": PROTOCOLS,
     "meta nfproto": {2: "ipv4", 10: "ipv6"}, "meta protocol": _ETHER_TYPES, "ether type": _ETHER_TYPES,
     "meta pkttype": {0: "host", 1: "broadcast", 2: "multicast", 3: "other"},
     "ct state": {1: "invalid", 2: "established", 4: "related", 8: "new", 0x40: "untracked"},
@@ -72,7 +72,7 @@ def _usual_value(value: str, kind: str) -> str:
     if kind.endswith(_PORT_KEYS) and _is_service(value):
         return _port_number(value.strip('"'))
     if kind.endswith(("inet_proto", "meta l4proto")) and value.isdecimal() and len(value) < 4:
-        return _PROTOCOLS.get(int(value), value)
+        return PROTOCOLS.get(int(value), value)
     return value
 
 
