@@ -52,7 +52,7 @@ help:
 	@echo "                Run those of the Calico modules on Calico's nftables dataplane: DATAPLANE=nftables"
 	@echo "make acceptance Follow docs/molecule.md and docs/ci.md in a new repository. Needs root and micromamba"
 	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. 2 hours, needs root"
-	@echo "make versions   Test the oldest and newest ansible-core, and the oldest Python. Needs root"
+	@echo "make versions   Test the oldest and newest ansible-core, the oldest libraries and Python. Needs root and micromamba"
 	@echo "make lab        Test over SSH on a real API server and three nodes with kube-proxy. Needs root and micromamba"
 	@echo "                Run one file: TESTS=tests/lab/test_readme_audit.py"
 	@echo "make vm         Test IPVS mode and a freshly booted node, on Debian's kernel in QEMU. Needs root and micromamba"

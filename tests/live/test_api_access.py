@@ -144,6 +144,20 @@ def test_an_option_wins_over_the_kubeconfig(site, monkeypatch, user, cluster, op
         assert site.user_of_kubectl(flag if "=" in flag else f"{flag}={value}")["username"] == "admin"
 
 
+@pytest.mark.parametrize("proxy", ["", "http", "https", "socks5"])
+@pytest.mark.parametrize("name", [HOST, "192.0.2.99", "other.test"])
+@pytest.mark.usefixtures("proxied")
+def test_the_certificate_must_have_the_name_of_the_server(site, name, proxy):
+    site.configure(**{"tls-server-name": name, "proxy-url": proxy and f"{proxy}://{PROXY}"})
+    with site.transport() as transport:
+        if name == HOST:
+            assert site.user_of(transport) == site.user_of_kubectl()
+            return
+        for call in ((transport.send, "post", WHO, {}), (transport.websocket, "/version", [], "v4.channel.k8s.io")):
+            with pytest.raises(ApiError, match="mismatch, certificate is not valid for"):
+                site.thread.submit(*call).result()
+
+
 def test_impersonation(site):
     site.configure({"token": TOKEN, "as": "auditor", "as-uid": "7", "as-groups": ["a", "system:masters"],
                     "as-user-extra": {"example.com/reason": ["audit", "window"]}})

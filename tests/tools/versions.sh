@@ -2,6 +2,7 @@
 # Tests the collection with other versions than those of this machine:
 #
 #   oldest       the oldest supported ansible-core. Runs the demo, and tests of the playbooks, roles and modules
+#   libraries    urllib3 in the version of Debian 12. Runs the tests of the way to the API server
 #   controller   the newest ansible-core, with the Python of Debian 13. Runs unit tests and tests of plugins with
 #                ansible-playbook, in a container without network access. Then builds an execution environment, and
 #                runs the demo in it
@@ -35,6 +36,13 @@ test_oldest_ansible() (
         test_roles.py::test_prerequisites_set_and_keep_the_sysctls \
         test_follow_role.py::test_without_systemd_the_suggested_command_works \
         test_molecule_guards.py::test_the_users_variables_apply_except_those_that_lead_to_real_machines
+)
+
+test_oldest_libraries() (
+    export PYTHONPATH=$VENV/oldest-libraries
+    python -m pip install --quiet --disable-pip-version-check --no-deps --upgrade --target "$PYTHONPATH" \
+        urllib3==1.26.12
+    pytest -q "$top/tests/live/test_api_access.py" "$top/tests/integration/test_api_limits.py"
 )
 
 # Run a shell command in a container with this checkout, read-only, and the Python packages.
@@ -77,6 +85,8 @@ build_environment() {
 
 section 'the oldest ansible-core'
 test_oldest_ansible
+section 'the oldest libraries'
+test_oldest_libraries
 mkdir -p "$packages"
 # two lines, see build.sh
 mapfile -t image < <("$top/molecule/shared/image/build.sh" "$controller")

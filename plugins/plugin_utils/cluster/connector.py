@@ -18,12 +18,26 @@ from .login import Credentials
 from .proxies import address_of, proxy_of
 
 
+class _Trust(ssl.SSLContext):
+    """The TLS settings for one peer. Version 1 of urllib3 would leave out a name that is an IP address."""
+
+    peer: str | None = None
+
+    def wrap_socket(self, *arguments: Any, **options: Any) -> ssl.SSLSocket:
+        return super().wrap_socket(*arguments, **{**options, "server_hostname": self.peer})
+
+    def wrap_bio(self, *arguments: Any, **options: Any) -> ssl.SSLObject:
+        return super().wrap_bio(*arguments, **{**options, "server_hostname": self.peer})
+
+
 class Connector:
     """Knows where the server is and how to trust it. All methods raise ``ClusterFileError``."""
 
     def __init__(self, options: ApiOptions) -> None:
         with controller_package("kubernetes"):
             import urllib3
+        #: Debian 12 and RHEL 9 have version 1.
+        self._has_old_urllib3 = urllib3.__version__.startswith("1.")  # type: ignore[attr-defined]
         self.server = without_credentials(options.server)
         self.proxy = proxy_of(options)
         self._options, self._url = options, urlsplit(self.server)
@@ -50,7 +64,7 @@ class Connector:
         if self.proxy.scheme.startswith("socks"):
             return _socks_pool(self.proxy, tls)
         if self.proxy.scheme == "https":
-            tls = {**tls, "proxy_ssl_context": self._trust()}
+            tls = {**tls, "proxy_ssl_context": self._trust(self.proxy.hostname)}
             tls["proxy_ssl_context"].load_default_certs()
         return ProxyManager(without_credentials(self.proxy.geturl()), proxy_headers=self._proxy_headers(self.proxy),
                             **tls)
@@ -62,25 +76,29 @@ class Connector:
         tls, server = self._tls_options(credentials), address_of(self._url)
         if self.proxy and self.proxy.scheme.startswith("socks"):
             plain = _socks_socket(self.proxy, server, seconds)
-            return tls["ssl_context"].wrap_socket(plain, server_hostname=self._server_name) if tls else plain
-        kind = HTTPSConnection if tls else HTTPConnection
+            return tls["ssl_context"].wrap_socket(plain) if tls else plain
+        kind: Any = HTTPSConnection if tls else HTTPConnection
         if self.proxy:
             pool = self._pool(tls)
             connection = kind(*address_of(self.proxy), timeout=seconds, proxy=pool.proxy,
                               proxy_config=pool.proxy_config, **tls)
-            # Only version 2 of urllib3 has this argument.
-            scheme = {"scheme": "https"} if self.proxy.scheme == "https" else {}
             host = f"[{server[0]}]" if ":" in server[0] else server[0]
-            connection.set_tunnel(host, server[1], pool.proxy_headers, **scheme)
+            if self._has_old_urllib3:
+                connection.set_tunnel(host, server[1], pool.proxy_headers)
+                connection.tls_in_tls_required = self.proxy.scheme == "https"
+            else:
+                connection.set_tunnel(host, server[1], pool.proxy_headers, self.proxy.scheme)
         else:
             connection = kind(*server, timeout=seconds, **tls)
+        if tls and self._has_old_urllib3:
+            connection.set_cert()
         connection.connect()
         return connection.sock
 
     def _tls_options(self, credentials: Credentials) -> dict[str, Any]:
         if self._url.scheme != "https":
             return {}
-        context = self._trust()
+        context = self._trust(self._server_name)
         if credentials.certificate:
             # The module ssl reads a key only from a file.
             with tempfile.NamedTemporaryFile("w", encoding="utf-8", prefix="nodenet-") as file:
@@ -91,11 +109,12 @@ class Connector:
                 except ssl.SSLError:
                     raise ClusterFileError("api: the client certificate and its key are not a pair in the PEM format, "
                                            "or the key has a password") from None
-        return {"ssl_context": context, "cert_reqs": context.verify_mode, "server_hostname": self._server_name}
+        return {"ssl_context": context, "server_hostname": self._server_name}
 
-    def _trust(self) -> ssl.SSLContext:
+    def _trust(self, peer: str | None) -> ssl.SSLContext:
         # The default context of Python 3.13 requires extensions that the certificates of many clusters lack.
-        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context = _Trust(ssl.PROTOCOL_TLS_CLIENT)
+        context.peer = peer
         # kubectl also trusts an intermediate authority without its root.
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
         if not self._options.verifies_server:

@@ -246,8 +246,9 @@ class KubeTransport:
                 header=[f"{name}: {value}" for name, value in self._connector.headers(credentials)],
                 subprotocols=[protocol], suppress_origin=True, redirect_limit=0)]
         except WebSocketBadStatusException as error:
+            # Old versions do not keep the body.
             body = getattr(error, "resp_body", None) or b""
-            raise self._refusal(error.status_code, body, body.decode(errors="replace")) from None
+            raise self._refusal(error.status_code, body, body.decode(errors="replace") or str(error)) from None
         except Exception as error:  # Errors of TLS and the network have no common class.
             raise self._no_connection(error) from None
 
