@@ -86,6 +86,15 @@ def test_a_new_service_names_the_clients_that_are_masqueraded(host: Node, tmp_pa
     assert f'<span class="share">{label}</span>' in reports(tmp_path, planned)[1]
 
 
+def test_one_more_masqueraded_pod_is_named_beside_the_outside(host: Node) -> None:
+    task = {**PROXY, "services": [service()], "endpoint_slices": [endpoint_slice(endpoint("10.244.1.5"))]}
+    run(host, **task)
+    chain = next(line.split()[1] for line in host.save("ipv4").splitlines() if "--to-destination" in line)
+    host.iptables("-t", "nat", "-R", chain, "2", "-p", "tcp", "-j", "DNAT", "--to-destination", "10.244.1.9:8080")
+    (change,) = run(host, check=True, **task)["traffic"]["changes"]
+    assert [before["masqueraded_from"] for before in change["before"]] == ["outside, 10.244.1.5, this node"]
+
+
 def test_losing_calicos_block_is_harmful_and_can_be_refused(host: Node, tmp_path: Path) -> None:
     run(host, **BLOCK)
     planned = run(host, check=True, **BLOCK, state="absent")

@@ -114,6 +114,9 @@ def describe_sources(host: Host, remote: Ranges, from_node: bool, pods: Ranges) 
     if remote == others and from_node:
         return "anywhere"
     names = [name for name, addresses in parts.items() if intersect(remote, addresses) == addresses]
-    if union(parts[name] for name in names) != remote:
-        names = [describe_addresses(host, remote)]
+    rest = subtract(remote, union(parts[name] for name in names))
+    if rest:
+        # "outside" and one pod would be a long list of exceptions, and all but one pod a long list of networks.
+        names = min([describe_addresses(host, remote)], [*names, describe_addresses(host, rest)],
+                    key=lambda texts: len(", ".join(texts)))
     return ", ".join([*names, *([THIS_NODE] if from_node else [])])
