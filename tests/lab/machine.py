@@ -50,6 +50,12 @@ class Machine:
         return self.exec("setsid", "--fork", "sh", "-c", f'echo $$; exec "$@" </dev/null >>{log} 2>&1', "sh",
                          *argv).strip()
 
+    def add_pod(self, network: Node) -> None:
+        """Start a process in the network namespace of a pod, so that the machine can find that namespace."""
+        subprocess.run(["nsenter", f"--target={self._pid}", f"--net=/run/netns/{network.name}", *_NAMESPACES,
+                        "setsid", "--fork", "sleep", "infinity"], stdin=subprocess.DEVNULL, stdout=subprocess.DEVNULL,
+                       stderr=subprocess.DEVNULL, check=True)
+
     def is_running(self, pid: str) -> bool:
         """Return whether a process of this machine exists."""
         return Path(f"/proc/{self._pid}/root/proc/{pid}").exists()

@@ -20,12 +20,22 @@ def commands_of(lab, name):
     """Run each command of a page in a shell, and yield the run."""
     blocks = (readme.TOP / "docs" / name).read_text(encoding="utf-8").split("```")[1::2]
     for line in (line for block in blocks if block.startswith("\nansible") for line in block.strip().splitlines()):
-        done = lab.ctl.run("bash", "-c", line)
-        yield PlaybookRun(done.returncode, done.stdout, done.stderr)
+        yield run_line(lab, line)
+
+
+def run_line(lab, line):
+    """Without a terminal, a prompt for a password reads the input."""
+    done = lab.ctl.run("setsid", "--wait", "bash", "-c", f"yes password | {line}")
+    return PlaybookRun(done.returncode, done.stdout, done.stderr)
+
+
+def lines_of(page, words):
+    text = (readme.TOP / page).read_text(encoding="utf-8").replace("\\\n", "")
+    return [line for line in text.splitlines() if words in line]
 
 
 def line_of(page, words):
-    return next(line for line in (readme.TOP / page).read_text(encoding="utf-8").splitlines() if words in line)
+    return lines_of(page, words)[0]
 
 
 def run_page(lab, name):
@@ -65,31 +75,43 @@ def test_debugging_on_a_node(lab):
     assert '"response"' in repeated and "debug_dir" in exploded and '"response"' in executed
 
 
-def test_the_pages_on_audits(lab):
+def test_the_page_on_audits(lab):
     whole, connected, first, second, merged = run_page(lab, "audit.md")
-    collected, _nothing, saved = run_page(lab, "files.md")
-    assert all("3 nodes: 3 ok" in one for one in (whole, connected, merged, collected, saved))
+    forked = run_line(lab, line_of("docs/audit.md", "--forks 50")).ok().stdout
+    assert all("3 nodes: 3 ok" in one for one in (whole, connected, merged, forked))
     assert "1 node: 1 ok" in first
     assert "2 nodes: 2 ok" in second
 
 
-def test_the_export_of_the_page_on_saved_files(lab):
+def test_the_page_on_saved_files(lab):
     [export] = re.findall(r"(?m)^kubectl get .*", (readme.TOP / "docs/files.md").read_text(encoding="utf-8"))
     lab.exec("ctl", "bash", "-c", export)
     assert "3 nodes: 3 ok" in lab.playbook("verify", nodenet_cluster_file="cluster.json").ok().stdout
+    collected, _nothing, saved, _encrypted, planned = run_page(lab, "files.md")
+    assert "3 nodes: 3 ok" in collected and "3 nodes: 3 ok" in saved
+    assert (lab.home / "cluster.json").read_text().startswith("$ANSIBLE_VAULT") and "3 nodes: " in planned
 
 
-def test_the_page_on_explain(lab):
+def test_the_pages_on_outages(lab):
     lab.kubectl("create", "namespace", "shop")
     lab.kubectl("-n", "shop", "run", "cart", "--image=none", '--overrides={"spec": {"nodeName": "node3"}}')
     lab.kubectl("-n", "shop", "patch", "pod", "cart", "--subresource=status",
                 "-p", '{"status": {"podIP": "10.244.3.20"}}')
+    lab.nodes["node3"].add_pod(lab.network["pod3"])
     drop = ("FORWARD", "-d", "10.244.2.0/24", "-j", "DROP")
     lab.exec("node2", "iptables", "-w", "-I", *drop)
     [run] = commands_of(lab, "explain.md")
-    lab.exec("node2", "iptables", "-w", "-D", *drop)
+    audit, question, connected_audit = lines_of("docs/outages.md", "ansible-playbook")
+    assert question == line_of("README.md", "metal.nodenet.explain --user")
+    audited, explained = run_line(lab, audit), run_line(lab, question)
+    lab.exec("node2", "bash", "-c", line_of("docs/outages.md", "iptables -D"))
+    repaired = run_line(lab, question)
     lab.kubectl("-n", "shop", "delete", "pod", "cart", "--force")
     run.failed("Not always.", "33.3 % of the connections fail", "node2: requests are dropped (blocked)")
+    audited.failed("broken: node2: requests are dropped by the rule")
+    explained.failed("the request is lost within node2", "-d 10.244.2.0/24 -j DROP")
+    assert "Yes." in repaired.ok().stdout
+    assert "3 nodes: 3 ok" in run_line(lab, connected_audit).ok().stdout
 
 
 def test_the_playbooks_of_the_page_on_nftables(lab):
