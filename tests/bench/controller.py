@@ -128,7 +128,8 @@ def compare(lab: Lab, versions: Mapping[str, Sequence[str]], few: int, many: int
             ("verify, quiet", "metal.nodenet.verify", versions, nullcontext()),
             ("verify, busy", "metal.nodenet.verify", versions, lab.churn(_CHANGES_PER_SECOND))):
         with cluster as churn:
-            runs = [{hosts: _measure(lab, playbook, hosts, commands) for hosts in (few, many)} for _ in range(rounds)]
+            runs = [{hosts: _measure(lab, playbook, hosts, commands) for hosts in (few, many)}
+                    for _round in range(rounds)]
         assert not churn or churn.changes >= 0.9 * _CHANGES_PER_SECOND * churn.seconds, "the cluster changed too slowly"
         for version in commands:
             pairs = [(run[few][version], run[many][version]) for run in runs]

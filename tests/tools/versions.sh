@@ -38,12 +38,11 @@ test_oldest_ansible() (
         test_molecule_guards.py::test_the_users_variables_apply_except_those_that_lead_to_real_machines
 )
 
-test_oldest_libraries() (
-    export PYTHONPATH=$VENV/oldest-libraries
-    python -m pip install --quiet --disable-pip-version-check --no-deps --upgrade --target "$PYTHONPATH" \
-        urllib3==1.26.12
-    pytest -q "$top/tests/live/test_api_access.py" "$top/tests/integration/test_api_limits.py"
-)
+test_oldest_libraries() {
+    local libraries=$VENV/oldest-libraries
+    python -m pip install --quiet --disable-pip-version-check --no-deps --upgrade --target "$libraries" urllib3==1.26.12
+    PYTHONPATH=$libraries pytest -q "$top/tests/live/test_api_access.py" "$top/tests/integration/test_api_limits.py"
+}
 
 # Run a shell command in a container with this checkout, read-only, and the Python packages.
 in_container() {
