@@ -24,7 +24,8 @@ from pathlib import Path
 from support.agent import Agent
 from support.builders import endpoint_slice
 from support.cluster_api import HOST, PORT, ClusterApi, create_certificates, serve
-from support.fleet import TOP, Fleet, cluster
+from support.commits import export_collection
+from support.fleet import Fleet, cluster
 from support.follower import follower
 from support.node import Node, node
 
@@ -193,10 +194,7 @@ def unpack(recording, folder):
 def main(commit):
     with tempfile.TemporaryDirectory() as temporary:
         folder = Path(temporary)
-        collection = folder / "ansible_collections/metal/nodenet"
-        collection.mkdir(parents=True)
-        subprocess.run(["tar", "-x", "-C", collection], check=True,
-                       input=subprocess.check_output(["git", "-C", TOP, "archive", commit]))
+        export_collection(commit, folder)
         paths = os.pathsep.join([temporary, os.environ.get("ANSIBLE_COLLECTIONS_PATH", "")])
         environment = {**os.environ, "ANSIBLE_COLLECTIONS_PATH": paths}
         second = folder / "following"
