@@ -759,6 +759,9 @@ releases:
         - verify - warnings with the same text keep all of their hosts.
         - verify, explain - a drop in a chain such as ``SITE-POLICY`` is ``blocked``,
           unless a policy engine owns the chain.
+        - verify, explain - the outer packets of VXLAN follow the node's routes, also
+          if the tunnel has the option ``dev``. A Docker bridge or a VPN that takes
+          them is no longer missed.
         - verify, plan, collect, nftables_readiness - after Ctrl-C or SIGTERM, the
           reports have the results of the finished nodes. Only the other nodes are
           errors.
@@ -829,6 +832,9 @@ releases:
         - cluster_snapshot - the new option ``api.total_timeout`` limits all requests
           of a task together, by default to 900 seconds. The inventory plugin has
           the new option ``timeout``.
+        - explain - the answer is Unknown instead of Yes if a next hop has not answered
+          ARP, if a permanent neighbour entry is outdated, or if a port of a bridge
+          does not forward.
         - kube_nat_chains - the new option ``feature_gates`` has the feature gates
           of kube-proxy that change its rules. By default they are detected, also
           in audits of IPVS mode. Last-applied configurations have format 5.
@@ -878,6 +884,7 @@ releases:
       - feature-gates.yml
       - files-and-api.yml
       - hangs.yml
+      - link-layer.yml
       - molecule-variables.yml
       - node-timeout.yml
       - one-cause.yml

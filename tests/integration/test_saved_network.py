@@ -90,7 +90,7 @@ def host_fixture():
         host.exec("sysctl", "-qw", "net.ipv6.conf.default.addr_gen_mode=1", "net.ipv4.ip_forward=1")
         run_ip(host, SETUP.strip().splitlines())
         host.exec("sh", "-ec", "bridge fdb add 02:00:00:00:00:02 dev flannel.1 dst 192.0.2.12; "
-                  "bridge fdb add 02:00:00:00:00:03 dev flannel.1 dst 192.0.2.13 port 99 vni 7; "
+                  "bridge fdb add 02:00:00:00:00:03 dev flannel.1 dst 192.0.2.13 port 99 vni 7 via eth0; "
                   "ip -6 rule add from 2001:db8:5::/48 table 5; sysctl -qw net.ipv4.conf.flannel/1.rp_filter=2")
         # This makes the kernel apply the changes of carriers, which it otherwise delays.
         run_ip(host, [f"link show {name}" for name in ("eth0", "dark0", "pod0", "cni0")])
@@ -138,7 +138,7 @@ def test_files_and_kernel_give_equal_values(host, tmp_path, compat_mode, command
     assert {network: route.selector or route.others[0] for network, route in routes.items()
             if route.selector or route.others} == {"10.4.0.0/16": "tos 0x10", "10.5.0.0/16": "encap"}
     assert Neighbour("10.244.2.0", "02:00:00:00:00:02", "flannel.1", "permanent") in live.read(NEIGHBOURS)
-    assert FdbEntry("02:00:00:00:00:03", "flannel.1", "192.0.2.13", True, 99, 7) in live.read(FDB)
+    assert FdbEntry("02:00:00:00:00:03", "flannel.1", "192.0.2.13", True, 99, 7, "eth0") in live.read(FDB)
 
 
 @pytest.mark.parametrize("changed", [

@@ -14,9 +14,10 @@ from ...module_utils.diagnosis.networks.cni import WIREGUARD
 from ...module_utils.diagnosis.pod_network.bgp import sessions_of
 from ...module_utils.diagnosis.pod_network.evidence import open_cause, unknown_link
 from ...module_utils.diagnosis.pod_network.facts import ALLOWED_IPS, Tunnel
+from ...module_utils.diagnosis.pod_network.next_hops import entries_for, outdated_entry, silent_neighbour
 from ...module_utils.diagnosis.pod_network.peer_route import PeerRoute
 from ...module_utils.diagnosis.view import NodeView
-from ...module_utils.netfilter.kernel.routes import Route
+from ...module_utils.netfilter.kernel.routes import Neighbour, Route
 from ...module_utils.node_state.parts.wireguard import WIREGUARD_DEVICES, WireguardDevice
 from ...module_utils.trace.model.packets import Branch
 from ...module_utils.trace.model.ranges import only, single
@@ -31,6 +32,7 @@ class NodeEnd(NamedTuple):
     name: str
     #: Those of its links in both families, and the one that its CNI has published for a NAT gateway.
     addresses: frozenset[str]
+    macs: frozenset[str]
     is_announced_to_router: bool
     wireguard: Mapping[str, WireguardDevice]
     #: See ``BgpSessions.own_causes``.
@@ -47,6 +49,8 @@ class Departure(NamedTuple):
     outer_sources: Sequence[str]
     #: Set if a link is not understood.
     doubt: Cause | None
+    #: The entries of the next hops on the uplink.
+    neighbours: Sequence[Neighbour]
 
 
 def end_of(view: NodeView) -> NodeEnd | None:
@@ -58,7 +62,8 @@ def end_of(view: NodeView) -> NodeEnd | None:
     if network.cni.allows_nat:
         addresses.add(network.published(network.node).address)
     sessions = sessions_of(network)
-    return NodeEnd(view.node_name, frozenset(addresses - {""}), network.is_announced_to_router,
+    macs = frozenset(link.mac for link in network.links.values() if link.mac)
+    return NodeEnd(view.node_name, frozenset(addresses - {""}), macs, network.is_announced_to_router,
                    view.state.read(WIREGUARD_DEVICES), sessions.own_causes() if sessions else {})
 
 
@@ -71,8 +76,9 @@ def departure_of(view: NodeView, peer: str, branch: Branch) -> Departure | None:
     to_peer = tunnels.follow(PeerRoute(peer, destination, (), branch.route))
     outer_sources = [text_of(tunnels.outer_packets(layer.tunnel, single(layer.carrier.address)).source[0])
                      for layer in to_peer.layers if layer.tunnel and layer.carrier]
+    last = to_peer.layers[-1]
     return Departure(text_of(source), text_of(destination), to_peer, outer_sources,
-                     to_peer.cause or unknown_link(network, to_peer))
+                     to_peer.cause or unknown_link(network, to_peer), entries_for(network, last.route, last.address))
 
 
 def crossing_cause(departure: Departure, sender: NodeEnd, receiver: NodeEnd) -> Cause | None:
@@ -82,7 +88,8 @@ def crossing_cause(departure: Departure, sender: NodeEnd, receiver: NodeEnd) -> 
     destination = departure.destination
     for layer, source in zip(departure.to_peer.layers, (departure.source, *departure.outer_sources)):
         if layer.tunnel is None:
-            return _on_uplink(layer.route, destination, receiver)
+            return (_on_uplink(layer.route, destination, receiver) or silent_neighbour(departure.neighbours)
+                    or outdated_entry(departure.neighbours, receiver.name, receiver.addresses, receiver.macs))
         if layer.tunnel.kind == WIREGUARD and (cause := _refused(source, layer.tunnel, sender, receiver)):
             return cause
         destination = layer.outer

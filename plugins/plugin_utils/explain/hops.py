@@ -17,6 +17,7 @@ from ...module_utils.diagnosis.intent import Intent, endpoint_of
 from ...module_utils.diagnosis.judge import conditional, judge
 from ...module_utils.diagnosis.pod_network.evidence import hidden_dataplane, unattached_pod
 from ...module_utils.diagnosis.pod_network.facts import NO_PEER_ROUTE
+from ...module_utils.diagnosis.pod_network.next_hops import entries_for, silent_neighbour
 from ...module_utils.diagnosis.policies.denial import NETWORK_POLICY, denial_of
 from ...module_utils.diagnosis.view import REMOTE_POD, NodeView
 from ...module_utils.trace.evaluate.connection import Exchange, connect, sender, with_interfaces
@@ -137,7 +138,23 @@ def _not_shown(hop: Hop) -> Cause | None:
         is_local_pod = node == view.node_name and not intersect(address, view.hosts)
         if is_local_pod and (cause := hidden_dataplane(view.network) or unattached_pod(view.network, address)):
             return cause
-    return _unknown_end(hop)
+    return _unknown_end(hop) or _silent_end(hop)
+
+
+def _silent_end(hop: Hop) -> Cause | None:
+    """Check the next hops of the request on the last node, and those of the reply on the client's node."""
+    ends = []
+    if not hop.next_node:
+        ends.append(hop.exchange.request)
+    # For a client outside, the trace only assumes on which link it is.
+    if hop.source_node == hop.view.node_name:
+        ends += hop.exchange.later[:1]
+    entries = []
+    for end in ends:
+        destination = only(end.branch.packets.destination)
+        if end.branch.route and destination is not None:
+            entries += entries_for(hop.view.network, end.branch.route, destination)
+    return silent_neighbour(entries)
 
 
 def _client_kind(question: Question, request: Request, from_node: bool) -> str:

@@ -50,6 +50,12 @@ def unattached_pod(network: PodNetwork, address: Ranges) -> Cause | None:
         return open_cause(f"the route to the pod {text} uses {link}, to which no pod is known to be attached")
     if not intersect(network.subnets(link), address):
         return open_cause(f"{link} has no address that the pod {text} could use as its gateway")
+    # The bridge does not tell which pod is behind a port. Ports that are down have a check of their own.
+    for port in network.bridges.get(link, ()):
+        state = network.links[port].port_state
+        if state not in ("", "forwarding") and not network.links[port].is_down:
+            return open_cause(f"the port {port} is in the state {state}, and may be that of the pod {text}",
+                              f"Check the spanning tree of the bridge {link} with `bridge link`")
     return None
 
 
@@ -76,6 +82,9 @@ def unknown_link(network: PodNetwork, to_peer: PeerRoute) -> Cause | None:
     for uplink in last.route.interfaces:
         for doubt in stack.doubts(interface_names(uplink)):
             return open_cause(f"{doubt} is not evaluated")
+        if uplink in network.links and uplink in stack.below(master := network.links[uplink].master):
+            return open_cause(f"the route to {to_peer.peer} uses {uplink}, which is a port of {master} and hands its "
+                              "packets to that link", f"Move the addresses and routes of {uplink} to {master}")
         if network.is_closed_bridge(uplink):
             return open_cause(f"the route to {network.view.rules.address_text(last.address)} ends on the bridge "
                               f"{uplink}, which is not known to lead to {to_peer.peer}")

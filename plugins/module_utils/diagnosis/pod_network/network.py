@@ -10,7 +10,8 @@ from collections.abc import Iterable, Sequence
 from functools import cache, cached_property
 from typing import TYPE_CHECKING
 
-from ...netfilter.kernel.routes import PAIRS, Route
+from ...netfilter.kernel.routes import PAIRS, Neighbour, Route
+from ...node_state.parts.neighbours import NEIGHBOURS
 from ...node_state.parts.network import NETWORK, Network
 from ...node_state.parts.wireguard import WIREGUARD_DEVICES
 from ...trace.evaluate.connection import arrival_interface, sender
@@ -230,6 +231,11 @@ class PodNetwork:
         """The first link that has each of the node's addresses."""
         return {text.partition("/")[0]: name for name, link in reversed(list(self.links.items()))
                 for text in link.addresses}
+
+    @cached_property
+    def neighbours(self) -> dict[tuple[str, str], Neighbour]:
+        """The neighbour entries of both families, by link and address."""
+        return {(entry.interface, entry.address): entry for entry in self.view.state.read(NEIGHBOURS)}
 
     def down_text(self, name: str) -> str:
         """Return why a link passes no packets."""

@@ -35,6 +35,8 @@ class PeerRoute(NamedTuple):
     awaits_bgp: bool = False
     #: The same for the outer packets of a tunnel, whose route can lead into another one.
     carrier: PeerRoute | None = None
+    #: The link that the outer packets must use; empty if the routes choose it.
+    bound_to: str = ""
 
     @property
     def layers(self) -> list[PeerRoute]:

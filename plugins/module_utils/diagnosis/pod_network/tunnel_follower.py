@@ -18,6 +18,7 @@ from ...trace.model.packets import NEW, Packets
 from ...trace.model.ranges import Ranges, contains, single
 from ...trace.model.routing import RECEIVED, UNICAST
 from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
+from ..cause import Cause
 from ..drops import NO_ROUTE
 from ..networks.cni import IPIP, TUNNEL_TITLES, VXLAN, WIREGUARD
 from .facts import ALLOWED_IPS, TUNNEL_ENTRY, WRONG_NODE_ADDRESS, Tunnel
@@ -50,7 +51,8 @@ class TunnelFollower:
         elif kind == WIREGUARD:
             to_peer = self._into_wireguard(to_peer)
         else:
-            to_peer = to_peer._replace(tunnel=Tunnel(to_peer.link, IPIP), outer=link.remote or to_peer.route.gateway)
+            to_peer = to_peer._replace(tunnel=Tunnel(to_peer.link, IPIP), outer=link.remote or to_peer.route.gateway,
+                                       bound_to=link.lower)
         if to_peer.cause:
             return to_peer
         if link.local and not self._network.link_with(link.local):
@@ -74,9 +76,12 @@ class TunnelFollower:
                 return None
             if routes - {route}:
                 return routes.pop()
-        # A tunnel that is bound to a link uses only routes through that link.
-        if lower and lower not in route.interfaces and route.type not in RECEIVED:
-            return Route(MAIN_TABLE, "", UNICAST, interfaces=(lower,))
+        link = to_peer.bound_to
+        # A link that is switched off has lost its routes. The default route is no replacement for them.
+        if lower in network.links and network.links[lower].up is False:
+            link = link or lower
+        if link and link not in route.interfaces and route.type not in RECEIVED:
+            return Route(MAIN_TABLE, "", UNICAST, interfaces=(link,))
         return route
 
     def outer_packets(self, tunnel: Tunnel, destination: Ranges) -> Packets:
@@ -95,10 +100,11 @@ class TunnelFollower:
         state, name, gateway = self._view.state, to_peer.link, to_peer.route.gateway
         to_peer = to_peer._replace(tunnel=Tunnel(name, VXLAN, link.vni or 0, link.port))
         if not gateway or not state.has(FDB):
-            return to_peer._replace(outer=link.remote)
-        floods, mac = self._fdb.get((name, _FLOOD), []), self._neighbours.get((name, gateway), "")
+            return to_peer._replace(outer=link.remote, bound_to=link.lower if link.remote else "")
+        floods, neighbour = self._fdb.get((name, _FLOOD), []), self._network.neighbours.get((name, gateway))
+        mac = neighbour.mac if neighbour else ""
         if not mac and (floods or not state.has(NEIGHBOURS)):
-            return to_peer._replace(outer=_only_destination(floods))
+            return _sent_by(to_peer, floods)
         if not mac:
             return to_peer.stopped(TUNNEL_ENTRY, f"the tunnel {name} has no neighbour entry for {gateway}, the gateway "
                                    f"to {self._describe(to_peer)}")
@@ -107,7 +113,7 @@ class TunnelFollower:
             text = f"the tunnel {name} has no FDB entry for {mac}, which leads to {self._describe(to_peer)}"
             return to_peer.at_risk(text) if link.learning else to_peer.stopped(TUNNEL_ENTRY, text)
         tunnel = Tunnel(name, VXLAN, entries[0].vni or link.vni or 0, entries[0].port or link.port, mac)
-        return to_peer._replace(tunnel=tunnel, outer=_only_destination(entries))
+        return _sent_by(to_peer._replace(tunnel=tunnel), entries)
 
     def _into_wireguard(self, to_peer: PeerRoute) -> PeerRoute:
         device = self._view.state.read(WIREGUARD_DEVICES).get(to_peer.link)
@@ -153,21 +159,27 @@ class TunnelFollower:
             return self._misdirected(to_peer, NO_ROUTE, "to which there is no route")
         if any(name in passed for name in route.interfaces):
             return self._misdirected(to_peer, NO_ROUTE, "whose route leads into the tunnel again")
+        if bridge := self._foreign_bridge(to_peer, route):
+            return self._misdirected(to_peer, NO_ROUTE, f"whose route ends on the bridge {bridge}, which leads to no "
+                                     "other node", f"Give {bridge} a network that the nodes do not use, or remove it")
         if route.interfaces and all(network.links[name].is_down for name in route.interfaces):
             return network.peers.link_down(to_peer, route.interfaces[0], f"carries the tunnel {to_peer.link}")
         carrier = self.follow(PeerRoute(to_peer.peer, address_number(to_peer.outer), to_peer.endpoints, route), passed)
         return to_peer._replace(carrier=carrier, cause=carrier.cause, is_general=carrier.is_general)
 
-    def _misdirected(self, to_peer: PeerRoute, code: Code, reason: str) -> PeerRoute:
-        return to_peer.stopped(code, f"the tunnel {to_peer.link} sends the packets for {self._describe(to_peer)} to "
-                               f"{to_peer.outer}, {reason}")
+    def _foreign_bridge(self, to_peer: PeerRoute, route: Route) -> str:
+        """Return the bridge of containers that gets the outer packets instead of the tunnel's own link, if any."""
+        lower = self._network.links[to_peer.link].lower
+        if not lower or len(route.interfaces) != 1 or lower in route.interfaces:
+            return ""
+        return route.interfaces[0] if self._network.is_closed_bridge(route.interfaces[0]) else ""
+
+    def _misdirected(self, to_peer: PeerRoute, code: Code, reason: str, fix: str = "") -> PeerRoute:
+        text = f"the tunnel {to_peer.link} sends the packets for {self._describe(to_peer)} to {to_peer.outer}, {reason}"
+        return to_peer._replace(cause=Cause(code, text, fix=fix))
 
     def _describe(self, to_peer: PeerRoute) -> str:
         return self._network.peers.describe(to_peer)
-
-    @cached_property
-    def _neighbours(self) -> dict[tuple[str, str], str]:
-        return {(entry.interface, entry.address): entry.mac for entry in self._view.state.read(NEIGHBOURS)}
 
     @cached_property
     def _fdb(self) -> dict[tuple[str, str], list[FdbEntry]]:
@@ -177,8 +189,11 @@ class TunnelFollower:
         return entries
 
 
-def _only_destination(entries: Sequence[FdbEntry]) -> str:
-    return entries[0].destination if len(entries) == 1 else ""
+def _sent_by(to_peer: PeerRoute, entries: Sequence[FdbEntry]) -> PeerRoute:
+    """Add what the only FDB entry says. The option ``dev`` of VXLAN does not apply to entries that are added later."""
+    if len(entries) != 1:
+        return to_peer
+    return to_peer._replace(outer=entries[0].destination, bound_to=entries[0].via)
 
 
 def _is_multicast(address: str) -> bool:

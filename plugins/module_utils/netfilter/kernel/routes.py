@@ -141,6 +141,8 @@ class FdbEntry(NamedTuple):
     #: 0 if those of the link count.
     port: int = 0
     vni: int = 0
+    #: The link that the outer packets must use; empty for any.
+    via: str = ""
 
 
 def with_next_hops(route: Route, hops: Sequence[NextHop]) -> Route:

@@ -54,6 +54,7 @@ _HARMLESS_OF_RULE = (11, 18, 21, 27, 30)
 _STATES = {0x1: "incomplete", 0x2: "reachable", 0x4: "stale", 0x8: "delay", 0x10: "probe", 0x20: "failed",
            0x40: "noarp", 0x80: "permanent"}
 _NO_ARP, _STATIC, _LEARNED_ELSEWHERE, _AF_BRIDGE = 0x40, 0xC0, 0x10, 7
+_VIA_LINK, _VIA_NAMESPACE = 8, 10
 _FAMILIES = {IPV4: socket.AF_INET, IPV6: socket.AF_INET6}
 _Fields = Mapping[int, bytes]
 
@@ -87,26 +88,28 @@ def read_network() -> dict[str, Any]:
 
 def read_neighbours() -> Iterator[Neighbour]:
     """Yield the neighbours of both families that ``ip neigh`` lists. Raises ``NetfilterError``."""
-    for family, interface, state, flags, fields in _entries(0):
+    for family, interface, _via, state, flags, fields in _entries(0):
         if family in _FAMILIES.values() and (state & ~_NO_ARP or flags & _LEARNED_ELSEWHERE):
             yield Neighbour(_address(fields[1]), _mac(fields.get(2, b"")), interface, _STATES.get(state, ""))
 
 
 def read_fdb() -> Iterator[FdbEntry]:
     """Yield the entries of tunnels in the FDB. Raises ``NetfilterError``."""
-    for family, interface, state, _flags, fields in _entries(_AF_BRIDGE):
+    for family, interface, via, state, _flags, fields in _entries(_AF_BRIDGE):
         if family == _AF_BRIDGE and (1 in fields or 13 in fields):
             yield FdbEntry(_mac(fields.get(2, b"")), interface, _address(fields.get(1, b"")), bool(state & _STATIC),
-                           int.from_bytes(fields.get(6, b""), "big"), _number(fields, 7))
+                           int.from_bytes(fields.get(6, b""), "big"), _number(fields, 7), via)
 
 
-def _entries(family: int) -> Iterator[tuple[int, str, int, int, _Fields]]:
+def _entries(family: int) -> Iterator[tuple[int, str, str, int, int, _Fields]]:
     with _kernel("neighbours") as kernel:
         messages, names = _dump(kernel, _GET_NEIGHBOUR, family), dict(socket.if_nameindex())
     for message in messages:
         own_family, index, state, flags, _type = _NEIGHBOUR.unpack_from(message)
         if index in names:
-            yield own_family, names[index], state, flags, dict(attributes(message, _NEIGHBOUR.size))
+            fields = dict(attributes(message, _NEIGHBOUR.size))
+            via = "" if _VIA_NAMESPACE in fields else names.get(_number(fields, _VIA_LINK), "")
+            yield own_family, names[index], via, state, flags, fields
 
 
 @contextmanager

@@ -205,7 +205,8 @@ def _neighbour(lines: _Lines) -> Fields:
 
 def _fdb_entry(lines: _Lines) -> Fields:
     words = lines[0]
-    return {"mac": words[0], **_values(words, "dev", "dst", "port", "vni", "nhid"), "state": words[-1]}
+    return {"mac": words[0], **_values(words, "dev", "dst", "port", "vni", "nhid"), "state": words[-1],
+            "viaIf": _values(words, "via").get("via", "")}
 
 
 ROUTES = TextForm(

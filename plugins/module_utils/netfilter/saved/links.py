@@ -89,4 +89,4 @@ def saved_fdb_entry(entry: Entry) -> FdbEntry | None:
     if "dst" not in entry and "nhid" not in entry:
         return None
     return FdbEntry(mac, interface, entry.address("dst"), entry.text("state") in ("permanent", "static"),
-                    entry.number("port"), entry.number("vni"))
+                    entry.number("port"), entry.number("vni"), entry.text("viaIf"))

@@ -1,0 +1,100 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Right rules and routes give no Yes if the links or the neighbour table show that frames do not arrive."""
+
+from __future__ import annotations
+
+import pytest
+from support.seen import Seen, check_healthy
+from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW
+
+BRIEFLY = 0.1
+OVERLAPPING_BRIDGE = "ip link add br-compose up type bridge; ip addr add 192.0.2.1/25 dev br-compose"
+
+
+def check_unknown(cluster, words, **question):
+    answer = Seen(cluster).explain(**question)
+    assert answer.word == "unknown" and words in answer.details[0][1], (answer.summary, answer.details)
+
+
+@pytest.mark.sampled(every=5)
+@pytest.mark.parametrize(("cni", "host", "damage", "repair", "words"), [
+    (FLANNEL, "outside", "ip link set eth0-2 nomaster", "ip link set eth0-2 master eth0",
+     "node1: 192.0.2.12 has not answered the last ARP request on eth0"),
+    (HOST_GW, "node2", "sysctl -qw net.ipv4.conf.eth0.arp_ignore=8", "sysctl -qw net.ipv4.conf.eth0.arp_ignore=0",
+     "node1: 192.0.2.12 has not answered"),
+    (HOST_GW, "node2", "ip link set vethserver2 nomaster",
+     "ip link set vethserver2 master cni0; bridge link set dev vethserver2 hairpin on",
+     "node2: 10.244.2.10 has not answered the last ARP request on cni0"),
+    (CALICO, "node2", "ip route replace 10.244.2.10 dev caliclient2", "ip route replace 10.244.2.10 dev caliserver2",
+     "node2: 10.244.2.10 has not answered the last ARP request on caliclient2"),
+    (FLANNEL, "node2", "ip neigh add 192.0.2.11 lladdr 02:00:00:00:00:99 dev eth0", "ip neigh del 192.0.2.11 dev eth0",
+     "node2: the permanent neighbour entry for 192.0.2.11 on eth0 has 02:00:00:00:00:99, which no link of node1 has"),
+])
+def test_a_neighbour_entry_shows_a_fault_that_no_check_knows(start_cluster, cni, host, damage, repair, words):
+    cluster = start_cluster(cni, count=2)
+    cluster.run(host, damage)
+    assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
+    check_unknown(cluster, words)
+    cluster.run(host, repair)
+    check_healthy(cluster)
+
+
+@pytest.mark.slow
+def test_a_silent_neighbour_in_ipv6(start_cluster):
+    cluster = start_cluster(HOST_GW, count=2, ipv6=True)
+    cluster.run("node2", "ip link set vethserver2 nomaster")
+    assert not cluster.connects("node2", "2001:db8:2::10", 8080, BRIEFLY)
+    check_unknown(cluster, "2001:db8:2::10 has not answered the last neighbour solicitation on cni0",
+                  source="2001:db8:1::20", destination="[2001:db8:2::10]:8080")
+
+
+@pytest.mark.slow
+def test_a_silent_gateway_counts_only_for_the_packets_that_need_it(start_cluster):
+    cluster = start_cluster(HOST_GW, count=2)
+    cluster.run("node1", "ip route replace default via 192.0.2.253")
+    assert not cluster.connects("node1", "203.0.113.9", seconds=BRIEFLY)
+    check_unknown(cluster, "192.0.2.253 has not answered", source="node1", destination="203.0.113.9:80")
+    check_healthy(cluster)
+
+
+@pytest.mark.slow
+def test_a_permanent_entry_with_the_right_address_is_harmless(start_cluster):
+    cluster = start_cluster(FLANNEL, count=2)
+    cluster.run("node2", "ip link set eth0 address 02:00:00:00:00:12")
+    cluster.run("node1", "ip neigh add 192.0.2.12 lladdr 02:00:00:00:00:12 dev eth0")
+    check_healthy(cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("damage", "words"), [
+    ("bridge link set dev vethserver2 state 0", "the port vethserver2 is in the state disabled"),
+    ("ip link add br0 up type bridge; ip link set eth0 master br0", "eth0, which is a port of br0")])
+def test_the_ports_of_a_bridge_show_a_fault_before_any_packet(start_cluster, damage, words):
+    cluster = start_cluster(HOST_GW, count=2)
+    cluster.run("node2", damage)
+    check_unknown(cluster, words)
+    assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
+
+
+def test_vxlan_follows_the_routes_unless_its_fdb_entry_names_a_link(start_cluster):
+    cluster = start_cluster(FLANNEL, count=2)
+    cluster.run("node1", OVERLAPPING_BRIDGE)
+    assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
+    finding = Seen(cluster).check("node1", "no-route", "192.0.2.12, whose route ends on the bridge br-compose")
+    assert "Give br-compose a network" in finding.fix
+    cluster.run("node1", "ip addr flush br-compose; ip addr add 172.18.0.1/16 dev br-compose")
+    check_healthy(cluster)
+    cluster.run("node1", "ip addr add 192.0.2.1/25 dev br-compose;"
+                         f"bridge fdb replace {cluster.mac(2)} dev flannel.1 dst 192.0.2.12 via eth0")
+    check_healthy(cluster)
+
+
+@pytest.mark.slow
+def test_a_vpn_that_takes_the_outer_packets(start_cluster):
+    cluster = start_cluster(CALICO, count=2)
+    cluster.run("node1", "ip tuntap add vpn mode tun; ip link set vpn up; ip route add 192.0.2.0/24 dev vpn table 52;"
+                         "ip rule add lookup 52")
+    assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
+    Seen(cluster).check("node1", "link-down", "vpn is down .* carries the tunnel vxlan.calico")
