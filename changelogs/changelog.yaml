@@ -759,6 +759,8 @@ releases:
         - verify - warnings with the same text keep all of their hosts.
         - verify, explain - a drop in a chain such as ``SITE-POLICY`` is ``blocked``,
           unless a policy engine owns the chain.
+        - verify, explain - in a cluster without tunnels, a Docker bridge with the
+          network of the nodes is reported as ``no-route``.
         - verify, explain - the outer packets of VXLAN follow the node's routes, also
           if the tunnel has the option ``dev``. A Docker bridge or a VPN that takes
           them is no longer missed.
@@ -879,6 +881,7 @@ releases:
     fragments:
       - 0.3.0.yml
       - api-time-limits.yml
+      - bridge.yml
       - busy-node.yml
       - ci-vault-become.yml
       - feature-gates.yml

@@ -6,11 +6,14 @@
 from __future__ import annotations
 
 import pytest
+from support.network_audits import captured
 from support.seen import Seen, check_healthy
 from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 
 BRIEFLY = 0.1
 OVERLAPPING_BRIDGE = "ip link add br-compose up type bridge; ip addr add 192.0.2.1/25 dev br-compose"
+CONTAINER = "ip link add container up master br-compose type veth peer inside; ip link set inside up"
+HIDDEN_NODE = r"the route to node2 \(192.0.2.12\) ends on the bridge br-compose"
 
 
 def check_unknown(cluster, words, **question):
@@ -82,13 +85,54 @@ def test_vxlan_follows_the_routes_unless_its_fdb_entry_names_a_link(start_cluste
     cluster = start_cluster(FLANNEL, count=2)
     cluster.run("node1", OVERLAPPING_BRIDGE)
     assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
-    finding = Seen(cluster).check("node1", "no-route", "192.0.2.12, whose route ends on the bridge br-compose")
+    finding = Seen(cluster).check("node1", "no-route", HIDDEN_NODE)
     assert "Give br-compose a network" in finding.fix
     cluster.run("node1", "ip addr flush br-compose; ip addr add 172.18.0.1/16 dev br-compose")
     check_healthy(cluster)
     cluster.run("node1", "ip addr add 192.0.2.1/25 dev br-compose;"
                          f"bridge fdb replace {cluster.mac(2)} dev flannel.1 dst 192.0.2.12 via eth0")
+    assert cluster.connects("client1", "10.96.0.2")
+    seen = Seen(cluster)
+    assert seen.explain().word == "yes"
+    seen.check("node1", "no-route", HIDDEN_NODE, source="node1", destination="192.0.2.12:10250")
+
+
+def test_a_bridge_with_the_network_of_the_nodes_breaks_a_cluster_without_tunnels(start_cluster):
+    cluster = start_cluster(HOST_GW, count=2)
+    cluster.run("node1", f"{OVERLAPPING_BRIDGE}; {CONTAINER}")
+    # Routes that exist keep their link, so at first only the traffic of the nodes is lost.
+    assert cluster.connects("client1", "10.96.0.2") and not cluster.connects("node2", "10.244.1.10", 8080, BRIEFLY)
+    seen = Seen(cluster)
+    seen.check("node1", "no-route", HIDDEN_NODE, source="node2", destination="10.244.1.10:8080")
+    assert seen.explain().word == "yes" and seen.predictions.of("node1", "node2") is None
+    cluster.run("node1", "ip route replace 10.244.2.0/24 via 192.0.2.12; ip route add 10.244.9.0/24 via 192.0.2.19")
+    assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
+    Seen(cluster).check("node1", "no-route", HIDDEN_NODE)
+    cluster.run("node1", "ip link del br-compose; ip route add 10.244.2.0/24 via 192.0.2.12")
     check_healthy(cluster)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("rule", ["to 192.0.2.0/24", "fwmark 1"])
+def test_a_routing_rule_can_lead_past_the_bridge(start_cluster, rule):
+    cluster = start_cluster(HOST_GW, count=2)
+    cluster.run("node1", f"{OVERLAPPING_BRIDGE}; {CONTAINER}; ip route add 192.0.2.0/24 dev eth0 table 100;"
+                         f"ip rule add {rule} lookup 100; iptables -t mangle -A OUTPUT -j MARK --set-mark 1;"
+                         "iptables -t mangle -A PREROUTING -j MARK --set-mark 1")
+    assert cluster.connects("node2", "10.244.1.10", 8080)
+    assert ("node1", "no-route") not in Seen(cluster).alarms
+
+
+@pytest.mark.slow
+def test_an_fdb_entry_can_name_a_link_that_is_newer_than_the_list_of_links(start_cluster):
+    cluster = start_cluster(FLANNEL, count=2)
+    earlier = captured(cluster.nodes)["node1"]["facts"]["network"]
+    cluster.run("node1", "ip link add late up type veth peer far;"
+                         f"bridge fdb replace {cluster.mac(2)} dev flannel.1 dst 192.0.2.12 via late")
+    seen = Seen(cluster, edit=lambda captures: captures["node1"]["facts"].update(network=earlier))
+    answer = seen.explain()
+    assert seen.alarms == {}
+    assert answer.word == "unknown" and "where the outer packets" in answer.details[0][1]
 
 
 @pytest.mark.slow

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 
 import pytest
@@ -112,6 +113,16 @@ def test_the_pages_on_outages(lab):
     explained.failed("the request is lost within node2", "-d 10.244.2.0/24 -j DROP")
     assert "Yes." in repaired.ok().stdout
     assert "3 nodes: 3 ok" in run_line(lab, connected_audit).ok().stdout
+
+
+def test_the_page_on_outages_restarts_flannel_on_one_node(lab):
+    lab.kubectl("create", "namespace", "kube-flannel")
+    for node in ("node2", "node3"):
+        # No kubelet is there to confirm the end of a grace period.
+        spec = json.dumps({"spec": {"nodeName": node, "terminationGracePeriodSeconds": 0}})
+        lab.kubectl("-n", "kube-flannel", "run", f"on-{node}", "--image=none", "-l", "app=flannel", "--overrides", spec)
+    lab.exec("ctl", "bash", "-c", line_of("docs/outages.md", "delete pod"))
+    assert lab.kubectl("-n", "kube-flannel", "delete", "pod", "--all", "-o", "name").split() == ["pod/on-node2"]
 
 
 def test_the_playbooks_of_the_page_on_nftables(lab):

@@ -50,6 +50,8 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
     for to_peer in routes:
         if to_peer.cause and _has_pods(view, to_peer):
             reported.setdefault(to_peer.cause, []).append(to_peer)
+    for cause, to_node in network.peers.faults_to_nodes():
+        reported.setdefault(cause, []).append(to_node)
     yield from _findings(network, reported)
     own = list(filter(None, [address_cause(network)]))
     yield from (cause.finding(network.services_at(network.local_endpoints)) for cause in own)

@@ -106,7 +106,7 @@ def _unusual(view: NodeView, usual: _UsualRoutes, node: str, address: int) -> Ca
             return Cause(POD_ROUTE, f"pods of {node} have only the default route, unlike those of other nodes",
                          outcome=UNKNOWN)
         return Cause(DEFAULT_ROUTE, "pods of other nodes have only the default route", outcome=WORKS)
-    if view.pod_gateways and any(map(view.network.is_closed_bridge, route.interfaces)):
+    if view.pod_gateways and not route.gateway and any(map(view.network.is_closed_bridge, route.interfaces)):
         return Cause(ADDRESS_CONFLICT, f"the network {route.network} of the bridge {route.interfaces[0]} hides the "
                      "route to pods of other nodes", outcome=UNKNOWN)
     must_lead_to_node = usual.lead_to_nodes or (usual.use_tunnel and _belongs_in_tunnel(view, address))

@@ -204,7 +204,15 @@ class PodNetwork:
         # The uplink of a node that is a container is a veth, too.
         if any(self.link_with(address) == name for address in self.view.options.node_ips.values()):
             return False
-        return not any(route.gateway and name in route.interfaces for route in self.routing.routes)
+        # A bridge whose network overlaps that of the nodes also gets new routes to their gateways.
+        elsewhere = union([self.subnets(link) for link in self.node_links - {name}])
+        return all(intersect(elsewhere, self.view.addresses([route.gateway]))
+                   for route in self.routing.routes if route.gateway and name in route.interfaces)
+
+    @cached_property
+    def node_links(self) -> set[str]:
+        """The links with an address that the node's Node names."""
+        return {link for address, link in self.links_by_address.items() if self.node in self.nodes_with(address)}
 
     def kind_of(self, name: str) -> str:
         """Return the kind of a link. WireGuard in user space has a tun device."""

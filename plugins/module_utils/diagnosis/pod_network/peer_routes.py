@@ -16,7 +16,7 @@ from ...trace.evaluate.connection import arrival_interface
 from ...trace.evaluate.forwarding import unroutable_reason
 from ...trace.evaluate.path import End
 from ...trace.model.packets import NEW, Packets
-from ...trace.model.ranges import Ranges, contains, intersect, only, single, subtract, union
+from ...trace.model.ranges import Ranges, contains, interface_names, intersect, only, single, subtract, union
 from ...trace.model.routing import RECEIVED, UNICAST
 from ...trace.model.rules import ACCEPT
 from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
@@ -59,6 +59,31 @@ class PeerRoutes:
                     routes.append(self.to(peer, last))
         return routes
 
+    def faults_to_nodes(self) -> Iterator[tuple[Cause, PeerRoute]]:
+        """Yield the wrong routes to the peers themselves. Those to their pods can still be right."""
+        network = self._network
+        for peer, node in self._view.cluster.nodes.items():
+            addresses = next(filter(None, (self._view.addresses([text]) for text in node.addresses)), None)
+            if addresses and peer != network.node and network.is_ready(peer) is not False:
+                route = network.route_to(addresses[0])
+                to_node = self.checked_for_bridge(PeerRoute(peer, addresses[0], (), route))
+                # A mark can select another route.
+                if to_node.cause and network.link_from_node(addresses) == interface_names(route.interfaces[0]):
+                    yield to_node.cause, to_node
+
+    def checked_for_bridge(self, to_peer: PeerRoute) -> PeerRoute:
+        """Add a cause if the next hop is the peer, but the route looks for it among the containers of a bridge."""
+        network, route = self._network, to_peer.route
+        if route.type != UNICAST or len(route.interfaces) != 1:
+            return to_peer
+        link, next_hop = route.interfaces[0], route.gateway or self._view.rules.address_text(to_peer.address)
+        is_peer = to_peer.peer in network.nodes_with(next_hop)
+        if not is_peer or link in network.node_links or not network.is_closed_bridge(link):
+            return to_peer
+        return to_peer._replace(cause=Cause(
+            NO_ROUTE, f"the route to {to_peer.peer} ({next_hop}) ends on the bridge {link}, which leads to no other "
+            "node", fix=f"Give {link} a network that the nodes do not use, or remove it"))
+
     def of_hop(self, hop: Hop) -> Iterator[tuple[PeerRoute, bool]]:
         """Yield the routes of request and reply that lead to other nodes, and whether it is that of the reply."""
         request = hop.exchange.request
@@ -81,10 +106,11 @@ class PeerRoutes:
         route = end.branch.route if end and end.verdict == ACCEPT else None
         if not contains(self._view.hosts, address):
             return self.to(peer, address, route=route)
-        # Any route may lead to the node itself, so only a tunnel is left to check.
+        # Any route may lead to the node itself, so only tunnels and bridges are left to check.
         if route and any(self._network.kind_of(name) in TUNNEL_TITLES for name in route.interfaces):
             return self.tunnels.follow(PeerRoute(peer, address, (), route))
-        return None
+        to_node = self.checked_for_bridge(PeerRoute(peer, address, (), route)) if route else None
+        return to_node if to_node and to_node.cause else None
 
     def to(self, peer: str, address: int, endpoints: Sequence[str] = (), route: Route | None = None) -> PeerRoute:
         """Return the route to an address of a peer's pods. ``route``: the one that a trace has found."""

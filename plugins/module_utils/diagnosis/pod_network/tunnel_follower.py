@@ -18,7 +18,6 @@ from ...trace.model.packets import NEW, Packets
 from ...trace.model.ranges import Ranges, contains, single
 from ...trace.model.routing import RECEIVED, UNICAST
 from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
-from ..cause import Cause
 from ..drops import NO_ROUTE
 from ..networks.cni import IPIP, TUNNEL_TITLES, VXLAN, WIREGUARD
 from .facts import ALLOWED_IPS, TUNNEL_ENTRY, WRONG_NODE_ADDRESS, Tunnel
@@ -45,7 +44,7 @@ class TunnelFollower:
         to_peer, link = to_peer._replace(link=names[0]), self._network.links[names[0]]
         kind = self._network.kind_of(to_peer.link)
         if kind not in TUNNEL_TITLES or link.external:
-            return to_peer
+            return self._network.peers.checked_for_bridge(to_peer)
         if kind == VXLAN:
             to_peer = self._into_vxlan(to_peer, link)
         elif kind == WIREGUARD:
@@ -153,30 +152,21 @@ class TunnelFollower:
     def _to_uplink(self, to_peer: PeerRoute, passed: Sequence[str]) -> PeerRoute:
         """Check the route of the outer packets."""
         network, route = self._network, self.outer_route(to_peer)
-        if route is None:
+        if route is None or any(name not in network.links for name in route.interfaces):
             return to_peer
         if route.type != UNICAST:
             return self._misdirected(to_peer, NO_ROUTE, "to which there is no route")
         if any(name in passed for name in route.interfaces):
             return self._misdirected(to_peer, NO_ROUTE, "whose route leads into the tunnel again")
-        if bridge := self._foreign_bridge(to_peer, route):
-            return self._misdirected(to_peer, NO_ROUTE, f"whose route ends on the bridge {bridge}, which leads to no "
-                                     "other node", f"Give {bridge} a network that the nodes do not use, or remove it")
-        if route.interfaces and all(network.links[name].is_down for name in route.interfaces):
-            return network.peers.link_down(to_peer, route.interfaces[0], f"carries the tunnel {to_peer.link}")
         carrier = self.follow(PeerRoute(to_peer.peer, address_number(to_peer.outer), to_peer.endpoints, route), passed)
+        is_down = route.interfaces and all(network.links[name].is_down for name in route.interfaces)
+        if is_down and (carrier.tunnel or not carrier.cause):
+            return network.peers.link_down(to_peer, route.interfaces[0], f"carries the tunnel {to_peer.link}")
         return to_peer._replace(carrier=carrier, cause=carrier.cause, is_general=carrier.is_general)
 
-    def _foreign_bridge(self, to_peer: PeerRoute, route: Route) -> str:
-        """Return the bridge of containers that gets the outer packets instead of the tunnel's own link, if any."""
-        lower = self._network.links[to_peer.link].lower
-        if not lower or len(route.interfaces) != 1 or lower in route.interfaces:
-            return ""
-        return route.interfaces[0] if self._network.is_closed_bridge(route.interfaces[0]) else ""
-
-    def _misdirected(self, to_peer: PeerRoute, code: Code, reason: str, fix: str = "") -> PeerRoute:
-        text = f"the tunnel {to_peer.link} sends the packets for {self._describe(to_peer)} to {to_peer.outer}, {reason}"
-        return to_peer._replace(cause=Cause(code, text, fix=fix))
+    def _misdirected(self, to_peer: PeerRoute, code: Code, reason: str) -> PeerRoute:
+        return to_peer.stopped(code, f"the tunnel {to_peer.link} sends the packets for {self._describe(to_peer)} to "
+                               f"{to_peer.outer}, {reason}")
 
     def _describe(self, to_peer: PeerRoute) -> str:
         return self._network.peers.describe(to_peer)
