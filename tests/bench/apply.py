@@ -3,8 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Time apply over SSH against one ping task: ``python tests/bench/apply.py [COMMIT]`` (as root, with podman).
 
-Without a commit, it runs this checkout as it is. The three nodes are containers with systemd and sshd, and the user
-needs sudo. Ansible has its default settings, except for pipelining. This machine does the work of all of them.
+With a commit, that version and this checkout run in turn, so both meet the same changes of the machine's speed.
+Each has three nodes of its own. These are containers with systemd and sshd, and the user needs sudo.
+Ansible has its default settings, except for pipelining. This machine does the work of all of them.
 """
 
 from __future__ import annotations
@@ -49,24 +50,35 @@ cat /etc/ssh/ssh_host_ed25519_key.pub
 def main(commit: str = "") -> None:
     # The containers are removed after SIGTERM, too.
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    with tempfile.TemporaryDirectory() as name, node() as network, ExitStack() as cleanup:
-        folder = Path(name)
-        _start_nodes(folder, network, cleanup)
-        controller = Controller(folder, network, commit)
-        print(f"{commit or 'this checkout'}: {_SERVICES} services. ping, apply: seconds of ansible-playbook on nodes "
-              "without changes. lines, tasks: its output\n")
+    with ExitStack() as cleanup:
+        controllers = {}
+        for version in dict.fromkeys((commit, "")):
+            folder, network = Path(cleanup.enter_context(tempfile.TemporaryDirectory())), cleanup.enter_context(node())
+            _start_nodes(folder, network, cleanup)
+            controllers[version or "checkout"] = Controller(folder, network, version)
+        print(f"{_SERVICES} services. ping, apply: seconds of ansible-playbook on nodes without changes. "
+              "lines, tasks: its output")
         for variant, variables in _VARIANTS.items():
-            seconds, output = controller.run("metal.nodenet.apply", _HOSTS, variables)
-            assert f": {len(_HOSTS)} changed" in output, output[-5000:]
-            if not variables:
+            print(f"\nvariables: {variant}")
+            for version, controller in controllers.items():
+                seconds, output = controller.run("metal.nodenet.apply", _HOSTS, variables)
+                assert f": {len(_HOSTS)} changed" in output, output[-5000:]
                 lines, tasks = _size(output)
-                print(f"first apply on {len(_HOSTS)} nodes: {lines} lines, {tasks} task headers, {seconds:.1f} s\n")
-                print(_ROW.format("variables", "nodes", "ping", "apply", "/ping", "lines", "tasks"), flush=True)
+                print(f"{version}, first apply on {len(_HOSTS)} nodes: {lines} lines, {tasks} tasks, {seconds:.1f} s")
+            print(_ROW.format("version", "nodes", "ping", "apply", "/ping", "lines", "tasks"), flush=True)
             for hosts, runs in _SERIES:
-                ping, _output = controller.median("ping.json", hosts, {}, runs)
-                apply, output = controller.median("metal.nodenet.apply", hosts, variables, runs)
-                print(_ROW.format(variant, len(hosts), f"{ping:.2f}", f"{apply:.2f}", f"{apply / ping:.1f}",
-                                  *_size(output)), flush=True)
+                _compare(controllers, hosts, variables, runs)
+
+
+def _compare(controllers: dict[str, Controller], hosts: Sequence[str], variables: dict[str, Any], runs: int) -> None:
+    """Print the medians of each version."""
+    rounds = [{version: controller.measure(hosts, variables) for version, controller in controllers.items()}
+              for _run in range(runs)]
+    for version in controllers:
+        pings, applies, outputs = zip(*(results[version] for results in rounds))
+        ping, apply = statistics.median(pings), statistics.median(applies)
+        print(_ROW.format(version, len(hosts), f"{ping:.2f}", f"{apply:.2f}", f"{apply / ping:.1f}",
+                          *_size(outputs[-1])), flush=True)
 
 
 class Controller:
@@ -81,7 +93,9 @@ class Controller:
             collections.insert(0, str(folder / "collections"))
         self._environment = {
             **{name: text for name, text in os.environ.items() if not name.startswith("ANSIBLE_")},
-            "ANSIBLE_COLLECTIONS_PATH": os.pathsep.join(collections), "ANSIBLE_HOME": str(folder / "ansible")}
+            "ANSIBLE_COLLECTIONS_PATH": os.pathsep.join(collections), "ANSIBLE_HOME": str(folder / "ansible"),
+            # The nodes of both versions have the same addresses.
+            "ANSIBLE_SSH_CONTROL_PATH_DIR": str(folder / "ssh")}
         (folder / "cluster.json").write_text(json.dumps(cluster(["10.244.1.5", "10.244.2.5"], _SERVICES, _HOSTS)))
         (folder / "ping.json").write_text(json.dumps(
             [{"hosts": "all", "gather_facts": False, "become": True, "tasks": [{"ansible.builtin.ping": None}]}]))
@@ -105,12 +119,14 @@ class Controller:
         assert done.returncode == 0, done.stdout[-5000:]
         return time.monotonic() - started, done.stdout
 
-    def median(self, playbook: str, hosts: Sequence[str], variables: dict[str, Any], runs: int) -> tuple[float, str]:
-        """Return the median of the seconds, and the last output. The runs must change nothing."""
-        results = [self.run(playbook, hosts, variables) for _run in range(runs)]
-        for _seconds, output in results:
-            assert re.findall(r" changed=(\d+)", output) == ["0"] * len(hosts), output[-5000:]
-        return statistics.median(seconds for seconds, _output in results), results[-1][1]
+    def measure(self, hosts: Sequence[str], variables: dict[str, Any]) -> tuple[float, float, str]:
+        """Return the seconds of ping and of apply, and the output of apply, which must change nothing."""
+        # The SSH connections can have ended while the other version ran.
+        self.run("ping.json", hosts, {})
+        ping, _output = self.run("ping.json", hosts, {})
+        apply, output = self.run("metal.nodenet.apply", hosts, variables)
+        assert re.findall(r" changed=(\d+)", output) == ["0"] * len(hosts), output[-5000:]
+        return ping, apply, output
 
 
 def _start_nodes(folder: Path, network: Node, cleanup: ExitStack) -> None:
@@ -123,7 +139,7 @@ def _start_nodes(folder: Path, network: Node, cleanup: ExitStack) -> None:
     subprocess.run(["ssh-keygen", "-q", "-t", "ed25519", "-N", "", "-f", folder / "key"], check=True)
     host_keys = []
     for host in _HOSTS:
-        container = f"nodenet-bench-{os.getpid()}-{host}"
+        container = f"nodenet-bench-{folder.name}-{host}"
         cleanup.callback(_podman, "rm", "--force", "--ignore", "--time=0", container)
         _podman("run", "--detach", f"--name={container}", f"--hostname={host}", "--network=none", "--systemd=always",
                 "--cap-add=NET_ADMIN,NET_RAW,SYS_ADMIN,AUDIT_WRITE", "--security-opt=apparmor=unconfined", image,
