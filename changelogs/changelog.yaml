@@ -757,10 +757,10 @@ releases:
         - verify - the summary says ``1 differs``, and the page shows quoted rules
           as code.
         - verify - warnings with the same text keep all of their hosts.
+        - verify, explain - a Docker bridge that hides another node or the router
+          to it is reported as ``no-route``.
         - verify, explain - a drop in a chain such as ``SITE-POLICY`` is ``blocked``,
           unless a policy engine owns the chain.
-        - verify, explain - in a cluster without tunnels, a Docker bridge with the
-          network of the nodes is reported as ``no-route``.
         - verify, explain - the outer packets of VXLAN follow the node's routes, also
           if the tunnel has the option ``dev``. A Docker bridge or a VPN that takes
           them is no longer missed.
@@ -907,4 +907,4 @@ releases:
       - description: Do the work of the role prerequisites
         name: prepare_node
         namespace: ''
-    release_date: '2026-12-27'
+    release_date: '2026-12-28'

@@ -7,11 +7,12 @@ from __future__ import annotations
 
 import pytest
 from support.network_audits import captured
-from support.seen import Seen, check_healthy
+from support.seen import Seen, check_healthy, object_of
 from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW
 
 BRIEFLY = 0.1
 OVERLAPPING_BRIDGE = "ip link add br-compose up type bridge; ip addr add 192.0.2.1/25 dev br-compose"
+DOCKER_BRIDGE = "ip link add br-compose up type bridge; ip addr add 172.18.0.1/16 dev br-compose"
 CONTAINER = "ip link add container up master br-compose type veth peer inside; ip link set inside up"
 HIDDEN_NODE = r"the route to node2 \(192.0.2.12\) ends on the bridge br-compose"
 
@@ -91,9 +92,10 @@ def test_vxlan_follows_the_routes_unless_its_fdb_entry_names_a_link(start_cluste
     check_healthy(cluster)
     cluster.run("node1", "ip addr add 192.0.2.1/25 dev br-compose;"
                          f"bridge fdb replace {cluster.mac(2)} dev flannel.1 dst 192.0.2.12 via eth0")
-    assert cluster.connects("client1", "10.96.0.2")
+    assert cluster.connects("client1", "10.96.0.2") and cluster.downloads("client1", 2)
     seen = Seen(cluster)
     assert seen.explain().word == "yes"
+    assert seen.predictions.is_known("node1", "node2") and seen.predictions.of("node1", "node2") is None
     seen.check("node1", "no-route", HIDDEN_NODE, source="node1", destination="192.0.2.12:10250")
 
 
@@ -110,6 +112,89 @@ def test_a_bridge_with_the_network_of_the_nodes_breaks_a_cluster_without_tunnels
     Seen(cluster).check("node1", "no-route", HIDDEN_NODE)
     cluster.run("node1", "ip link del br-compose; ip route add 10.244.2.0/24 via 192.0.2.12")
     check_healthy(cluster)
+
+
+def with_unnamed_network(start_cluster):
+    """Return a cluster whose tunnels use addresses that no Node names."""
+    cluster = start_cluster(FLANNEL, count=2, vpn=True)
+    for name in cluster.nodes:
+        del object_of(cluster, "Node", name)["metadata"]["annotations"]
+    return cluster
+
+
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize("containers", [CONTAINER, "true"], ids=["in use", "empty"])
+def test_a_bridge_hides_an_outer_address_that_no_node_names(start_cluster, containers):
+    cluster = with_unnamed_network(start_cluster)
+    cluster.run("node1", f"{DOCKER_BRIDGE}; {containers}")
+    check_healthy(cluster)
+    cluster.run("node1", "ip addr add 198.51.100.1/25 dev br-compose")
+    assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
+    Seen(cluster).check("node1", "no-route", r"node2 \(198.51.100.12\) ends on the bridge br-compose")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("device", ["br0", "vpn0"])
+def test_a_bridge_with_the_address_of_the_tunnel_is_its_uplink(start_cluster, device):
+    cluster = with_unnamed_network(start_cluster)
+    cluster.run("node1", "ip link del flannel.1; ip addr flush vpn0; ip link add br0 up type bridge;"
+                         "ip link set vpn0 master br0; ip addr add 198.51.100.11/24 dev br0")
+    cluster.add_routes(1, carrier=device)
+    assert cluster.connects("client1", "10.96.0.2")
+    seen = Seen(cluster)
+    assert seen.alarms == {} and seen.explain().word != "no"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("cni", "network"), [(HOST_GW, "10.244.2.0/24"), (CALICO, "192.0.2.12")])
+def test_a_bridge_hides_the_router_between_two_nodes(start_cluster, cni, network):
+    cluster = start_cluster(cni, count=2)
+    cluster.run("outside", "sysctl -qw net.ipv4.ip_forward=1 net.ipv4.conf.all.send_redirects=0 "
+                           "net.ipv4.conf.eth0.send_redirects=0; ip route add 10.244.2.0/24 via 192.0.2.12")
+    route = f"ip route replace {network} via 192.0.2.254"
+    cluster.run("node1", f"{route}; ip link add br-compose up type bridge; ip addr add 192.0.2.129/25 dev br-compose;"
+                         f"{CONTAINER}")
+    assert cluster.connects("client1", "10.96.0.2") and ("node1", "no-route") not in Seen(cluster).alarms
+    cluster.run("node1", route)
+    assert not cluster.connects("client1", "10.96.0.2", seconds=BRIEFLY)
+    Seen(cluster).check("node1", "no-route", r"node2 \(via 192.0.2.254\) ends on the bridge br-compose")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("table", ["main", "100"])
+def test_a_router_can_be_a_container_on_a_bridge(start_cluster, table):
+    cluster = start_cluster(HOST_GW, count=2, ipv6=True)
+    for n in cluster.numbers:
+        object_of(cluster, "Node", f"node{n}")["status"]["addresses"].append(
+            {"type": "InternalIP", "address": f"2001:db8:ff::1{n}"})
+    cluster.run("node1", f"{DOCKER_BRIDGE}; {CONTAINER}; ip link set inside netns {cluster.hosts['outside'].name}")
+    cluster.run("outside", "sysctl -qw net.ipv4.ip_forward=1 net.ipv6.conf.all.forwarding=1; ip link set inside up;"
+                           "ip addr add 172.18.0.2/16 dev inside; ip addr add fe80::2/64 dev inside nodad;"
+                           "ip addr add 2001:db8:ff::254/64 dev eth0 nodad; ip route add 10.244.2.0/24 via 192.0.2.12;"
+                           "ip route add 10.244.1.0/24 via 172.18.0.1;"
+                           "ip route add 2001:db8:2::/64 via 2001:db8:ff::12")
+    cluster.run("node1", f"ip route replace 10.244.2.0/24 via 172.18.0.2 table {table}; ip rule add lookup 100;"
+                         f"ip route replace 2001:db8:2::/64 via fe80::2 dev br-compose table {table};"
+                         "ip -6 rule add lookup 100")
+    assert cluster.connects("client1", "10.96.0.2") and cluster.connects("client1", "2001:db8:2::10", 8080)
+    seen = Seen(cluster)
+    assert ("node1", "no-route") not in seen.alarms
+    assert "no" not in (seen.explain().word, seen.explain("2001:db8:1::20", "[2001:db8:2::10]:8080").word)
+
+
+@pytest.mark.slow
+def test_a_bridge_hides_the_internal_ipv6_address_of_a_node(start_cluster):
+    cluster = start_cluster(HOST_GW, count=2, ipv6=True)
+    for n in cluster.numbers:
+        object_of(cluster, "Node", f"node{n}")["status"]["addresses"] += [
+            {"type": "ExternalIP", "address": f"2001:db8:ee::1{n}"},
+            {"type": "InternalIP", "address": f"2001:db8:ff::1{n}"}]
+    assert cluster.connects("node2", "2001:db8:1::10", 8080) and Seen(cluster).alarms == {}
+    cluster.run("node1", f"ip link add br-compose up type bridge; {CONTAINER};"
+                         "ip addr add 2001:db8:ff::1/80 dev br-compose nodad")
+    assert not cluster.connects("node2", "2001:db8:1::10", 8080, BRIEFLY)
+    Seen(cluster).check("node1", "no-route", r"node2 \(2001:db8:ff::12\) ends on the bridge br-compose",
+                        source="node2", destination="[2001:db8:1::10]:8080")
 
 
 @pytest.mark.slow

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Iterator, Sequence
+from collections.abc import Collection, Iterator, Sequence
 from functools import cached_property
 from typing import TYPE_CHECKING
 
@@ -63,23 +63,31 @@ class PeerRoutes:
         """Yield the wrong routes to the peers themselves. Those to their pods can still be right."""
         network = self._network
         for peer, node in self._view.cluster.nodes.items():
-            addresses = next(filter(None, (self._view.addresses([text]) for text in node.addresses)), None)
-            if addresses and peer != network.node and network.is_ready(peer) is not False:
-                route = network.route_to(addresses[0])
-                to_node = self.checked_for_bridge(PeerRoute(peer, addresses[0], (), route))
+            node_ip = node.node_ips.get(self._view.family)
+            if node_ip and peer != network.node and network.is_ready(peer) is not False:
+                address = address_number(node_ip)
+                route = network.route_to(address)
+                to_node = self.checked_for_bridge(PeerRoute(peer, address, (), route))
                 # A mark can select another route.
-                if to_node.cause and network.link_from_node(addresses) == interface_names(route.interfaces[0]):
+                if to_node.cause and network.link_from_node(single(address)) == interface_names(route.interfaces[0]):
                     yield to_node.cause, to_node
 
-    def checked_for_bridge(self, to_peer: PeerRoute) -> PeerRoute:
-        """Add a cause if the next hop is the peer, but the route looks for it among the containers of a bridge."""
+    def checked_for_bridge(self, to_peer: PeerRoute, uplinks: Collection[str] = ()) -> PeerRoute:
+        """Add a cause if a route looks for the peer, or for a router, among the containers of a bridge.
+
+        ``uplinks``: for outer packets, the links that their tunnel is configured for. No Node need name their address.
+        """
         network, route = self._network, to_peer.route
         if route.type != UNICAST or len(route.interfaces) != 1:
             return to_peer
         link, next_hop = route.interfaces[0], route.gateway or self._view.rules.address_text(to_peer.address)
-        is_peer = to_peer.peer in network.nodes_with(next_hop)
-        if not is_peer or link in network.node_links or not network.is_closed_bridge(link):
+        if link in uplinks or link in network.node_links or not network.is_closed_bridge(link):
             return to_peer
+        if to_peer.peer not in network.nodes_with(next_hop):
+            if route.gateway:
+                next_hop = f"via {route.gateway}"
+            elif not uplinks:
+                return to_peer
         return to_peer._replace(cause=Cause(
             NO_ROUTE, f"the route to {to_peer.peer} ({next_hop}) ends on the bridge {link}, which leads to no other "
             "node", fix=f"Give {link} a network that the nodes do not use, or remove it"))

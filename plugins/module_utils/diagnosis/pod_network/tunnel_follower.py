@@ -44,7 +44,7 @@ class TunnelFollower:
         to_peer, link = to_peer._replace(link=names[0]), self._network.links[names[0]]
         kind = self._network.kind_of(to_peer.link)
         if kind not in TUNNEL_TITLES or link.external:
-            return self._network.peers.checked_for_bridge(to_peer)
+            return to_peer if passed else self._network.peers.checked_for_bridge(to_peer)
         if kind == VXLAN:
             to_peer = self._into_vxlan(to_peer, link)
         elif kind == WIREGUARD:
@@ -158,10 +158,14 @@ class TunnelFollower:
             return self._misdirected(to_peer, NO_ROUTE, "to which there is no route")
         if any(name in passed for name in route.interfaces):
             return self._misdirected(to_peer, NO_ROUTE, "whose route leads into the tunnel again")
-        carrier = self.follow(PeerRoute(to_peer.peer, address_number(to_peer.outer), to_peer.endpoints, route), passed)
-        is_down = route.interfaces and all(network.links[name].is_down for name in route.interfaces)
-        if is_down and (carrier.tunnel or not carrier.cause):
-            return network.peers.link_down(to_peer, route.interfaces[0], f"carries the tunnel {to_peer.link}")
+        tunnel = network.links[to_peer.link]
+        carrier = PeerRoute(to_peer.peer, address_number(to_peer.outer), to_peer.endpoints, route)
+        # A bridge without containers can be down, too, but it would not help to bring it up.
+        carrier = network.peers.checked_for_bridge(carrier, {tunnel.lower, network.link_with(tunnel.local)} - {""})
+        if not carrier.cause:
+            if route.interfaces and all(network.links[name].is_down for name in route.interfaces):
+                return network.peers.link_down(to_peer, route.interfaces[0], f"carries the tunnel {to_peer.link}")
+            carrier = self.follow(carrier, passed)
         return to_peer._replace(carrier=carrier, cause=carrier.cause, is_general=carrier.is_general)
 
     def _misdirected(self, to_peer: PeerRoute, code: Code, reason: str) -> PeerRoute:
