@@ -6,6 +6,7 @@ TOP := $(patsubst %/,%,$(dir $(abspath $(lastword $(MAKEFILE_LIST)))))
 VENV ?= .venv
 PYTHON ?= python3
 # Variables of single commands, see "make help"
+AREA ?=
 PART ?= 1/1
 SCENARIO ?=
 TESTS ?=
@@ -37,13 +38,14 @@ unexport PYTHONDONTWRITEBYTECODE
 unexport PYTHONUNBUFFERED
 
 .DEFAULT_GOAL := help
-.PHONY: help demo test slow test-all lint molecule acceptance matrix versions lab vm live record mutations fuzz bench setup clean
+.PHONY: help demo test slow slow-changed test-all lint molecule acceptance matrix versions lab vm live record mutations fuzz bench setup clean
 
 help:
 	@echo "make demo       Show what the collection does, on a simulated node. 1 minute, needs root"
 	@echo "make test       Run before each commit: fast checks, and tests on the real kernel. Needs root"
+	@echo "                Run one area: AREA=write, change, follow or diagnose"
 	@echo "make slow       Run the slow tests: whole plays, pages, more cases, the legacy backend. Needs root"
-	@echo "                Run a part of them: PART=2/3"
+	@echo "                Run some: AREA=write, or PART=2/3"
 	@echo "make lint       Run all static checks: style, types, documentation, build"
 	@echo "make test-all   Run all that CI runs in rotation: not vm, fuzz and bench. Many hours, needs root and micromamba"
 	@echo
@@ -76,11 +78,16 @@ demo:
 
 test:
 	@$(TOP)/tests/tools/setup.sh test
-	@$(TOP)/tests/tools/check.sh test
+	@$(TOP)/tests/tools/check.sh test $(AREA)
 
 slow:
 	@$(TOP)/tests/tools/setup.sh slow
-	@$(TOP)/tests/tools/check.sh slow $(PART)
+	@$(TOP)/tests/tools/check.sh slow $(PART) $(AREA)
+
+# The last step of .ci/run, which sets PART to the part that it has run, and DEADLINE in seconds since 1970
+slow-changed:
+	@$(TOP)/tests/tools/setup.sh slow
+	@$(TOP)/tests/tools/check.sh changed $(PART) $(DEADLINE)
 
 test-all:
 	@$(TOP)/.ci/run all
@@ -131,7 +138,7 @@ mutations:
 
 fuzz:
 	@$(TOP)/tests/tools/setup.sh test
-	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q $(TOP)/tests/fuzz $(TOP)/tests/integration/test_follow_random.py
+	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q $(TOP)/tests/fuzz $(TOP)/tests/integration/follow/test_follow_random.py
 	@FUZZ_EXAMPLES="$(EXAMPLES)" pytest -q -m hypothesis $(TOP)/tests/unit
 
 bench:

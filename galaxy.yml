@@ -1,7 +1,7 @@
 ---
 namespace: metal
 name: nodenet
-version: 0.3.0
+version: 0.4.0
 readme: README.md
 authors:
   - The metal.nodenet authors
@@ -33,6 +33,7 @@ build_ignore:
   - .ansible
   - .nodenet
   - window
+  - site
   - changelogs/.plugin-cache.yaml
   - "*.tar.gz"
   - __pycache__

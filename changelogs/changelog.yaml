@@ -4,33 +4,37 @@ releases:
   0.1.0:
     changes:
       major_changes:
-        - calico_masq, floating_ip, service_loop_block - write Felix's rules for outgoing
-          NAT, floating IPs and unused service addresses.
-        - collect - saves cluster and nodes in one archive. ``verify`` and ``explain``
-          read this archive and support bundles.
-        - explain - says why a pod, a node or an address cannot reach a Service.
-        - follow - installs a service that keeps the rules up to date instead of kube-proxy.
-        - kube_nat_chains - writes the service rules of kube-proxy in iptables or
-          nftables mode, and switches between the modes without failed connections.
-        - nftables_readiness - lists what changes on a node when kube-proxy switches
-          to nftables mode. ``ipvs_cleanup`` removes what IPVS mode leaves behind.
-        - plan, apply, rollback, remove - show what a change does to connections,
-          and apply it in batches. A node rolls itself back unless the change is confirmed.
-        - verify - audits nodes in iptables, nftables or IPVS mode, also while the
-          cluster changes. It also finds rules of other programs, routes, sysctls
-          and flows that break services.
+        - Change windows (plan, apply, rollback, remove) - show what a change does
+          to connections, and apply it in batches. A node rolls itself back unless
+          the change is confirmed.
+        - Diagnosis (collect) - saves cluster and nodes in one archive. ``verify``
+          and ``explain`` read this archive and support bundles.
+        - Diagnosis (explain) - says why a pod, a node or an address cannot reach
+          a Service.
+        - Diagnosis (nftables_readiness) - lists what changes on a node when kube-proxy
+          switches to nftables mode. ``ipvs_cleanup`` removes what IPVS mode leaves
+          behind.
+        - Diagnosis (verify) - audits nodes in iptables, nftables or IPVS mode, also
+          while the cluster changes. It also finds rules of other programs, routes,
+          sysctls and flows that break services.
+        - Follow - installs a service that keeps the rules up to date instead of kube-proxy.
+        - Modules (calico_masq, floating_ip, service_loop_block) - write Felix's rules
+          for outgoing NAT, floating IPs and unused service addresses.
+        - Modules (kube_nat_chains) - writes the service rules of kube-proxy in iptables
+          or nftables mode, and switches between the modes without failed connections.
       minor_changes:
-        - input files - can be UTF-16, compressed, or surrounded by shell prompts.
-        - merge_reports - combines the ``verify.json`` files of several audits, such
-          as the slices of a job.
-        - modules - detect the versions and options of kube-proxy and Felix.
-        - packet_trace - follows a packet and its reply through iptables, nftables,
-          IPVS, routes and sysctls.
-        - persistence - restores the rules after a reboot or a flush.
-        - plan, apply - ``nodenet_refuse`` forbids effects on connections. With ``nodenet_current_endpoints``,
-          a plan stays valid while pods move.
-        - playbooks - work with the inventory of kubespray, and warn about misspelled
-          variables.
+        - Change windows (plan, apply) - ``nodenet_refuse`` forbids effects on connections.
+          With ``nodenet_current_endpoints``, a plan stays valid while pods move.
+        - Diagnosis (merge_reports) - combines the ``verify.json`` files of several
+          audits, such as the slices of a job.
+        - Diagnosis (packet_trace) - follows a packet and its reply through iptables,
+          nftables, IPVS, routes and sysctls.
+        - General (playbooks) - work with the inventory of kubespray, and warn about
+          misspelled variables.
+        - Input (input files) - can be UTF-16, compressed, or surrounded by shell
+          prompts.
+        - Modules - detect the versions and options of kube-proxy and Felix.
+        - Roles (persistence) - restores the rules after a reboot or a flush.
       release_summary: Audits, explains and writes the iptables, ipset and nftables
         state of kube-proxy and Calico's Felix on bare-metal Kubernetes nodes, and
         audits IPVS mode. Several builds have this version number. This section describes
@@ -130,450 +134,477 @@ releases:
   0.2.0:
     changes:
       breaking_changes:
-        - calico_masq, floating_ip, service_loop_block, calico_host_ips - a node without
-          Felix now follows ``nftablesMode`` of the FelixConfiguration if it is ``Enabled``
-          or ``Disabled``. Set ``dataplane=iptables`` to keep such a node on iptables.
-        - commit_guard - if a guard that 0.1.0 has armed is still running on a node,
-          confirm that run or roll it back before you change the node.
-        - floating_ip, service_loop_block, calico_masq - the modules now fail if they
-          would remove rules because the input lacks a kind of object, such as Pods.
-          Add the kind to your export, or set ``allow_empty``.
-        - plan - a new run first removes the last ``plan.json``. Copy a plan that
-          you still need.
-        - playbooks - if you split a job with ``--limit``, and a slice may have no
-          host of ``nodenet_hosts``, set ``nodenet_slice=true``. Slices of AWX need
-          no change.
-        - rollback - changes nothing if the newest run is already rolled back, or
-          is unknown because a node is unreachable. Name a run in ``nodenet_rollback_run``,
-          or set it to ``last_per_node`` to undo the last change of each node, as
-          before.
-        - verify, explain - the old rights in the cluster still work. To get the new
-          checks of pods and network policies, apply the ClusterRole in ``docs/security.md``
-          again.
-        - with a build of 0.1.0 other than the last one - also follow ``docs/early-builds.md``.
-      bugfixes:
-        - A comment with a slash in a foreign or edited rule is no longer taken for
-          the name of a Service, and options that a comment mentions no longer select
-          UDP flows for deletion.
-        - A left-over APIService of Calico gives a warning, and no longer stops the
-          read of the cluster with the status 503.
-        - A native rule that ``iptables-save`` prints without its set or range is
-          no longer evaluated with that wrong text, and is no longer taken for a jump
-          of kube-proxy.
-        - A plan also names a chain whose rules only change their order if other chains
-          of its table change, too.
-        - A plan that affects more than 200 destinations no longer reads as ``No change
-          for traffic`` if the first 200 do not change. Ranges of addresses are compared
-          before single ones.
-        - A rule that ``nft`` has added to a table of iptables, such as ``ip filter``,
-          no longer stops the modules, rollbacks, follow, the healer and the restore
-          after a reboot. They read the table chain by chain, and keep the rule.
-        - A trace follows routes with next hop objects if ``net.ipv4.nexthop_compat_mode``
-          is 0.
-        - A trace follows the marks of iptables in a saved ``nft list ruleset``, and
-          asks for ``iptables-save``.
-        - A trace gives no definite answer if it meets a route with ``encap``, ``tos``
-          or ``from``, a VRF, a tc filter, an XDP program, a link of an unknown kind,
-          or a chain on a link below a VLAN, macvlan or bond. Before, these were ignored.
-        - A trace no longer delivers packets over a link that is down or has no carrier.
-          The new finding is ``link-down``.
-        - A trace translates node ports on all addresses of a local network (``ip
-          route add local``).
-        - After Calico's migration to the definitions of ``projectcalico.org/v3``,
-          the collection reads these objects, and no longer the outdated ones of ``crd.projectcalico.org/v1``.
-          Audits and ``follow`` notice a migration while they watch. Of cluster files
-          with both groups, the one that Calico reads is used.
-        - An ``nft`` that lacks a library is an error. Its message was taken for that
-          of a missing table.
-        - An archive with objects and no rules, such as that of must-gather, is ``not
-          compared`` instead of ``failed``. Kinds of other API groups are no longer
-          taken for typing errors.
-        - An audit has a note if the legacy backend of iptables has tables, but no
-          command can read them.
-        - An audit no longer reports a healthy kube-proxy as stale if the controller's
-          connections to the API server go silent, or if the server's cache lags.
-          It first confirms that it knows all changes of the cluster.
-        - An audit now passes an empty ``kube_nat_node_labels`` to the comparison,
-          as the role passes it to the module.
-        - An audit reports that the iptables table with kube-proxy's rules is switched
-          off (``flags dormant``).
-        - Audits and ``explain`` no longer leave out a pod only because it has the
-          label ``nodenet.metal/run``. They leave out only the pods that ``nodenet_access``
-          creates.
-        - Audits, ``collect``, ``explain`` and ``packet_trace`` work on nodes that
-          have native rules of nftables in the tables of iptables, as Tailscale and
-          some firewalls write them. A healthy node is ``ok``, and a native rule that
-          drops traffic is named. With saved files, the tables that ``iptables-save``
-          leaves out are read from the listing of nft.
-        - If the API server fails during an audit, a node whose rules differ is now
-          ``failed`` instead of ``differs``, because it may only be ahead of the controller.
-        - If the input has no ServiceCIDR, an audit in nftables mode says that it
-          has not compared the rule for unused cluster IPs (note ``service-cidrs-unknown``).
-          Add ``servicecidrs`` to the export.
-        - In nftables mode, the node agent, ``follow`` and ``kube_nat_chains`` now
-          restore two more things after a reboot or a flush. These are the rules that
-          reject node ports on localhost, and the rule that drops traffic to unused
-          cluster IPs if the input has no ServiceCIDR objects. Run ``apply`` once,
-          so that each node stores what it needs for that.
-        - Like kubectl, the controller repeats a request up to 10 times if the API
-          server answers 429 with ``Retry-After``, and does not use ``HTTPS_PROXY``
-          for a server on a loopback address.
-        - Native nft rules are evaluated in a support bundle that has one file for
-          each table of iptables.
-        - On a node whose rules change during a read, ``iptables-save`` 1.8.9 can
-          report incompatible base chains that do not exist. The collection now checks
-          that with the kernel, and uses the complete output.
-        - On a node with Felix's policy chains, the effects of a plan took minutes,
-          and the time grew with each pair of pods. They now take seconds.
-        - Removal and rollback no longer fail if a native nft rule in a built-in chain,
-          or its verdict map, leads to a chain such as ``KUBE-SERVICES``. The rule
-          stays, and the chain is emptied with a warning. A native jump without conditions
-          and without a counter is no longer deleted.
-        - Shares of connections from the node itself no longer add up to more than
-          100 % if a rule in OUTPUT names an interface.
-        - The Calico modules can be removed while a foreign rule leads to a shared
-          chain of iptables, such as ``cali-POSTROUTING``. The chain is emptied with
-          a warning.
-        - The Molecule scenarios run in the installed collection, where they matched
-          no host and succeeded. A scenario now fails if it lacks a step, a playbook,
-          a host or a check. They no longer need the collection ``containers.podman``.
-        - The demo and the Molecule scenarios no longer fail now and then because
-          a request gets the source port of an earlier one that was meant to get no
-          reply.
-        - The page draws the whole path to a failure in red, also in an audit, and
-          also if connections are no longer translated or masqueraded.
-        - The page of a plan no longer shows the first word of the note about ``diff_limit``
-          as the name of a chain.
-        - The playbook ``explain`` names a rule that leaves the nat table with ``-g``
-          before kube-proxy's rules, and takes into account that kube-router can translate
-          services.
-        - The playbook ``explain`` no longer answers yes if existing UDP flows lead
-          to a pod that is gone, or if a node has the address of an endpoint on another
+        - Change windows (commit_guard) - if a guard that 0.1.0 has armed is still
+          running on a node, confirm that run or roll it back before you change the
           node.
-        - The role ``node`` now uses its own variable, such as ``node_families``,
-          if that of the inner role is null, as the manual says and as audits do.
-        - The service that follows the cluster also reads ServiceCIDRs from the API
-          version ``v1beta1``, as snapshots do.
-        - The state directory on a node gets the mode 0700 also if a plan creates
-          it. Before, it got the mode of root's umask. With the umask 002, all later
-          runs refused it. Its subdirectories and files were always private.
-        - With a saved ``ip addr``, rules for the interface of a VPN are no longer
-          blamed for traffic between local pods.
-        - '``nodenet_hosts`` in ``group_vars`` or ``host_vars`` was ignored without
-          a message, and the playbook ran on all hosts. Now a playbook that changes
-          nodes fails before it changes one, and a playbook that only reads warns.'
-        - '``rollback`` and commit_guard - they warn if kube-proxy or Felix now manages
-          the rules that they restore. A rollback by the guard is unchanged.'
-        - apply - accepts a plan that was made with another version of Python on the
-          controller. Python 3.13 writes another header into the compressed snapshot,
-          so the same cluster had another checksum.
-        - apply - fail on a node that has the desired rules only under the armed guard
-          of another run. Before, it was reported as unchanged, and then rolled back.
-        - cluster inventory plugin - a value in ``compose`` that is not a string,
-          such as ``ansible_become`` with ``false``, was dropped silently. It now
-          sets the variable.
-        - cluster inventory plugin - with ansible-core 2.18, the results of ``compose``
-          and the keys of ``keyed_groups`` keep their types. A key such as ``nodenet_node.conditions.Ready``
-          no longer makes the inventory fail.
-        - connection_probe - the DNS query asks for the name of the server's own address.
-          The cluster's DNS passed the earlier query on to other servers, so it could
-          look dead in a cluster without access to them.
-        - explain - a masqueraded UDP connection is no longer uncertain because its
-          random source port could be that of Calico's VXLAN tunnel.
-        - explain - answer Unknown instead of Yes if a gateway is only assumed to
-          lead to the node of a pod, if a pod is on no known node, if a table of a
-          node cannot be evaluated, or if a path leaves a node whose routes were not
-          saved.
-        - explain - the result ``answer`` is no longer ``yes`` if the real connection
-          has failed, and a connection that a sidecar of the source pod accepts no
-          longer counts as a success.
-        - explain, packet_trace - do not advise to accept traffic if it is uncertain
-          whether a rule drops it.
-        - floating_ip - input without Pods no longer removes all floating IPs. The
-          module refuses, unless the new option ``allow_empty`` is set. A node without
-          floating IPs is not refused.
-        - follow - when kube-proxy starts, also after ``kubeadm upgrade``, the service
+        - Change windows (plan) - a new run first removes the last ``plan.json``.
+          Copy a plan that you still need.
+        - Change windows (rollback) - changes nothing if the newest run is already
+          rolled back, or is unknown because a node is unreachable. Name a run in
+          ``nodenet_rollback_run``, or set it to ``last_per_node`` to undo the last
+          change of each node, as before.
+        - Diagnosis (verify, explain) - the old rights in the cluster still work.
+          To get the new checks of pods and network policies, apply the ClusterRole
+          in ``docs/security.md`` again.
+        - General (playbooks) - if you split a job with ``--limit``, and a slice may
+          have no host of ``nodenet_hosts``, set ``nodenet_slice=true``. Slices of
+          AWX need no change.
+        - General - with a build of 0.1.0 other than the last one, also follow ``docs/early-builds.md``.
+        - Modules (calico_masq, floating_ip, service_loop_block, calico_host_ips)
+          - a node without Felix now follows ``nftablesMode`` of the FelixConfiguration
+          if it is ``Enabled`` or ``Disabled``. Set ``dataplane=iptables`` to keep
+          such a node on iptables.
+        - Modules (floating_ip, service_loop_block, calico_masq) - the modules now
+          fail if they would remove rules because the input lacks a kind of object,
+          such as Pods. Add the kind to your export, or set ``allow_empty``.
+      bugfixes:
+        - Change windows (apply) - accepts a plan that was made with another version
+          of Python on the controller. Python 3.13 writes another header into the
+          compressed snapshot, so the same cluster had another checksum.
+        - Change windows (apply) - fail on a node that has the desired rules only
+          under the armed guard of another run. Before, it was reported as unchanged,
+          and then rolled back.
+        - Change windows (plan) - control characters and Markdown in comments and
+          in the names of chains, objects and hosts stay text in ``plan.md``. Control
+          characters are also escaped in the error messages of modules.
+        - Change windows (plan) - warns about a node on which a module has nothing
+          to compare, for example in IPVS mode.
+        - Change windows (rollback and commit_guard) - they warn if kube-proxy or
+          Felix now manages the rules that they restore. A rollback by the guard is
+          unchanged.
+        - Change windows (rollback) - undo one run, by default the newest on any node,
+          and only on the nodes that it has changed. Before, each node undid its own
+          last change. After a window that had stopped halfway, the nodes that it
+          had not reached therefore lost the window before it. The table shows the
+          run and its time for each node.
+        - Change windows - a comment with a slash in a foreign or edited rule is no
+          longer taken for the name of a Service, and options that a comment mentions
+          no longer select UDP flows for deletion.
+        - Change windows - a plan also names a chain whose rules only change their
+          order if other chains of its table change, too.
+        - Change windows - a plan that affects more than 200 destinations no longer
+          reads as ``No change for traffic`` if the first 200 do not change. Ranges
+          of addresses are compared before single ones.
+        - Change windows - on a node with Felix's policy chains, the effects of a
+          plan took minutes, and the time grew with each pair of pods. They now take
+          seconds.
+        - Change windows - removal and rollback no longer fail if a native nft rule
+          in a built-in chain, or its verdict map, leads to a chain such as ``KUBE-SERVICES``.
+          The rule stays, and the chain is emptied with a warning. A native jump without
+          conditions and without a counter is no longer deleted.
+        - Change windows - shares of connections from the node itself no longer add
+          up to more than 100 % if a rule in OUTPUT names an interface.
+        - Change windows - the page draws the whole path to a failure in red, also
+          in an audit, and also if connections are no longer translated or masqueraded.
+        - Change windows - the page of a plan no longer shows the first word of the
+          note about ``diff_limit`` as the name of a chain.
+        - Diagnosis (connection_probe) - the DNS query asks for the name of the server's
+          own address. The cluster's DNS passed the earlier query on to other servers,
+          so it could look dead in a cluster without access to them.
+        - Diagnosis (explain) - a masqueraded UDP connection is no longer uncertain
+          because its random source port could be that of Calico's VXLAN tunnel.
+        - Diagnosis (explain) - answer Unknown instead of Yes if a gateway is only
+          assumed to lead to the node of a pod, if a pod is on no known node, if a
+          table of a node cannot be evaluated, or if a path leaves a node whose routes
+          were not saved.
+        - Diagnosis (explain) - the result ``answer`` is no longer ``yes`` if the
+          real connection has failed, and a connection that a sidecar of the source
+          pod accepts no longer counts as a success.
+        - Diagnosis (explain, packet_trace) - do not advise to accept traffic if it
+          is uncertain whether a rule drops it.
+        - Diagnosis (verify and explain) - UDP flows to node ports, external IPs and
+          load balancer IPs that were never translated were not reported.
+        - Diagnosis (verify and explain) - drops in Calico's chains that no policy
+          asks for are no longer reported as ``network-policy``. The new codes are
+          ``pod-not-programmed``, ``old-calico-chains``, ``set-lacks-pod`` and ``advertised-range``.
+        - Diagnosis (verify) - Calico's IPv6 chains are no longer missed if the node
+          has none and the cluster has no IPv6 pool.
+        - Diagnosis (verify) - if both iptables backends have chains of Calico, Felix's
+          process or the chains of the present pods tell which are in use. The advice
+          could be to delete those.
+        - 'Diagnosis (verify) - three kinds of outage were notes or warnings, and
+          now make a node ``broken``: the DNS of the cluster has no usable endpoint
+          (``dns-down``) or is blocked, a firewall blocks an endpoint on a node (``blocked``),
+          or the node has the address of a pod of another node (``address-conflict``).'
+        - Diagnosis (verify, collect) - a module whose kinds of objects were not read
+          is ``not compared``. explain no longer takes missing EndpointSlices for
+          a Service without endpoints.
+        - Diagnosis (verify, collect, nftables_readiness) - lost Services, an empty
+          cluster and overlapping networks are notes (``suspicious-input``) instead
+          of errors. These playbooks no longer change the Services that the next plan
+          or apply is compared with. ``cluster_snapshot`` has the option ``audit``
+          for this. An audit still fails if its input lets it compare no node.
+        - Diagnosis (verify, explain) - a route whose gateway is an address of the
+          node, as Cilium writes it, counts as a direct route. It no longer gives
+          the warning ``pod-route``.
+        - Diagnosis (verify, explain) - trace the outer packets of a tunnel with their
+          true addresses and interface. Before, the addresses of the Nodes were assumed,
+          which is wrong for a tunnel in a second network.
+        - Diagnosis (verify, merge_reports, collect, plan) - a run that stops early
+          no longer leaves the report of the run before it. The first task removes
+          these files, including ``plan.json``.
+        - Diagnosis - a native rule that ``iptables-save`` prints without its set
+          or range is no longer evaluated with that wrong text, and is no longer taken
+          for a jump of kube-proxy.
+        - Diagnosis - a trace follows routes with next hop objects if ``net.ipv4.nexthop_compat_mode``
+          is 0.
+        - Diagnosis - a trace follows the marks of iptables in a saved ``nft list
+          ruleset``, and asks for ``iptables-save``.
+        - Diagnosis - a trace gives no definite answer if it meets a route with ``encap``,
+          ``tos`` or ``from``, a VRF, a tc filter, an XDP program, a link of an unknown
+          kind, or a chain on a link below a VLAN, macvlan or bond. Before, these
+          were ignored.
+        - Diagnosis - a trace no longer delivers packets over a link that is down
+          or has no carrier. The new finding is ``link-down``.
+        - Diagnosis - a trace translates node ports on all addresses of a local network
+          (``ip route add local``).
+        - Diagnosis - an archive with objects and no rules, such as that of must-gather,
+          is ``not compared`` instead of ``failed``. Kinds of other API groups are
+          no longer taken for typing errors.
+        - Diagnosis - an audit has a note if the legacy backend of iptables has tables,
+          but no command can read them.
+        - Diagnosis - an audit no longer reports a healthy kube-proxy as stale if
+          the controller's connections to the API server go silent, or if the server's
+          cache lags. It first confirms that it knows all changes of the cluster.
+        - Diagnosis - an audit now passes an empty ``kube_nat_node_labels`` to the
+          comparison, as the role passes it to the module.
+        - Diagnosis - an audit reports that the iptables table with kube-proxy's rules
+          is switched off (``flags dormant``).
+        - Diagnosis - audits and ``explain`` no longer leave out a pod only because
+          it has the label ``nodenet.metal/run``. They leave out only the pods that
+          ``nodenet_access`` creates.
+        - Diagnosis - audits, ``collect``, ``explain`` and ``packet_trace`` work on
+          nodes that have native rules of nftables in the tables of iptables, as Tailscale
+          and some firewalls write them. A healthy node is ``ok``, and a native rule
+          that drops traffic is named. With saved files, the tables that ``iptables-save``
+          leaves out are read from the listing of nft.
+        - Diagnosis - if the API server fails during an audit, a node whose rules
+          differ is now ``failed`` instead of ``differs``, because it may only be
+          ahead of the controller.
+        - Diagnosis - if the input has no ServiceCIDR, an audit in nftables mode says
+          that it has not compared the rule for unused cluster IPs (note ``service-cidrs-unknown``).
+          Add ``servicecidrs`` to the export.
+        - Diagnosis - k3s and kubelite count as kube-proxy in an audit only while
+          they run it. A k3s node with ``--disable-kube-proxy`` and Cilium is now
+          ``not compared`` instead of ``differs``.
+        - Diagnosis - native nft rules are evaluated in a support bundle that has
+          one file for each table of iptables.
+        - Diagnosis - the playbook ``explain`` names a rule that leaves the nat table
+          with ``-g`` before kube-proxy's rules, and takes into account that kube-router
+          can translate services.
+        - Diagnosis - the playbook ``explain`` no longer answers yes if existing UDP
+          flows lead to a pod that is gone, or if a node has the address of an endpoint
+          on another node.
+        - Diagnosis - with a saved ``ip addr``, rules for the interface of a VPN are
+          no longer blamed for traffic between local pods.
+        - Follow (follow role and apply) - they warn that the service of the role
+          ``follow`` ignores ``nodenet_select``.
+        - Follow - follow, the healer and the restore after a reboot keep writing
+          to the iptables backend of the last apply, and warn, if the other backend
+          has ``KUBE-`` or ``cali-`` chains. Modules accept such chains if they are
+          empty and unused.
+        - Follow - the service that follows the cluster also reads ServiceCIDRs from
+          the API version ``v1beta1``, as snapshots do.
+        - Follow - when kube-proxy starts, also after ``kubeadm upgrade``, the service
           closes the health check node ports and the ports 10256 and 10249, and opens
           them again when kube-proxy has ended. Before, a ``healthCheckNodePort``
           stayed closed after the return to kube-proxy until a Service changed. The
           documented steps now remove the node selector.
-        - follow role and ``apply`` - they warn that the service of the role ``follow``
-          ignores ``nodenet_select``.
-        - follow, the healer and the restore after a reboot keep writing to the iptables
-          backend of the last apply, and warn, if the other backend has ``KUBE-``
-          or ``cali-`` chains. Modules accept such chains if they are empty and unused.
-        - k3s and kubelite count as kube-proxy in an audit only while they run it.
-          A k3s node with ``--disable-kube-proxy`` and Cilium is now ``not compared``
-          instead of ``differs``.
-        - k3s is also recognised if it has started itself again, as it does with a
-          log file.
-        - kube_nat_chains - in nftables mode, the map and the chains of the feature
-          gate ``KubeProxyNFTablesLocalhostNodePorts`` are computed and no longer
-          reported as left over. The gate is on by default in kube-proxy 1.38, so
-          a new node with that version gets them. Existing tables get them only if
-          a running kube-proxy has the gate.
-        - kube_nat_chains - no warning about ``nodeport_addresses`` if nftables mode
-          has the node's address by default.
-        - kube_nat_chains - no warning about ``nodeport_addresses`` if the ConfigMap
-          has ``primary`` together with other values.
-        - 'node role, ``prepare`` and ``apply`` - with ``kube_nat_mode: nftables``,
+        - General (playbooks) - always use the strategy ``linear``. With ``free``,
+          apply went on after a failed batch, and verify reported healthy nodes as
+          failed.
+        - General (playbooks) - fail if a part of ``nodenet_hosts`` matches nothing,
+          if ``--limit`` leaves none of its hosts, or if the inventory is empty. Before,
+          such a run could succeed without doing anything.
+        - General (playbooks) - print tables to standard error if the stdout callback
+          is not one for people, so that the output of ``ansible.posix.json`` is valid
+          JSON.
+        - General - ``nodenet_hosts`` in ``group_vars`` or ``host_vars`` was ignored
+          without a message, and the playbook ran on all hosts. Now a playbook that
+          changes nodes fails before it changes one, and a playbook that only reads
+          warns.
+        - General - the state directory on a node gets the mode 0700 also if a plan
+          creates it. Before, it got the mode of root's umask. With the umask 002,
+          all later runs refused it. Its subdirectories and files were always private.
+        - Input (cluster inventory plugin) - a value in ``compose`` that is not a
+          string, such as ``ansible_become`` with ``false``, was dropped silently.
+          It now sets the variable.
+        - Input (cluster inventory plugin) - with ansible-core 2.18, the results of
+          ``compose`` and the keys of ``keyed_groups`` keep their types. A key such
+          as ``nodenet_node.conditions.Ready`` no longer makes the inventory fail.
+        - Input - a left-over APIService of Calico gives a warning, and no longer
+          stops the read of the cluster with the status 503.
+        - Input - after Calico's migration to the definitions of ``projectcalico.org/v3``,
+          the collection reads these objects, and no longer the outdated ones of ``crd.projectcalico.org/v1``.
+          Audits and ``follow`` notice a migration while they watch. Of cluster files
+          with both groups, the one that Calico reads is used.
+        - Input - like kubectl, the controller repeats a request up to 10 times if
+          the API server answers 429 with ``Retry-After``, and does not use ``HTTPS_PROXY``
+          for a server on a loopback address.
+        - Modules (floating_ip) - input without Pods no longer removes all floating
+          IPs. The module refuses, unless the new option ``allow_empty`` is set. A
+          node without floating IPs is not refused.
+        - Modules (kube_nat_chains) - in nftables mode, the map and the chains of
+          the feature gate ``KubeProxyNFTablesLocalhostNodePorts`` are computed and
+          no longer reported as left over. The gate is on by default in kube-proxy
+          1.38, so a new node with that version gets them. Existing tables get them
+          only if a running kube-proxy has the gate.
+        - Modules (kube_nat_chains) - no warning about ``nodeport_addresses`` if nftables
+          mode has the node's address by default.
+        - Modules (kube_nat_chains) - no warning about ``nodeport_addresses`` if the
+          ConfigMap has ``primary`` together with other values.
+        - Modules (service_loop_block) - a cluster without a BGPConfiguration no longer
+          gives a warning.
+        - Modules (service_loop_block, calico_masq, floating_ip) - input without BGPConfiguration,
+          Nodes, IPPools or FelixConfiguration no longer removes or resets the rules
+          that come from them. The modules refuse, unless ``allow_empty`` is set.
+        - Modules - a rule that ``nft`` has added to a table of iptables, such as
+          ``ip filter``, no longer stops the modules, rollbacks, follow, the healer
+          and the restore after a reboot. They read the table chain by chain, and
+          keep the rule.
+        - Modules - an ``nft`` that lacks a library is an error. Its message was taken
+          for that of a missing table.
+        - Modules - in nftables mode, the node agent, ``follow`` and ``kube_nat_chains``
+          now restore two more things after a reboot or a flush. These are the rules
+          that reject node ports on localhost, and the rule that drops traffic to
+          unused cluster IPs if the input has no ServiceCIDR objects. Run ``apply``
+          once, so that each node stores what it needs for that.
+        - Modules - k3s is also recognised if it has started itself again, as it does
+          with a log file.
+        - Modules - on a node whose rules change during a read, ``iptables-save``
+          1.8.9 can report incompatible base chains that do not exist. The collection
+          now checks that with the kernel, and uses the complete output.
+        - Modules - the Calico modules can be removed while a foreign rule leads to
+          a shared chain of iptables, such as ``cali-POSTROUTING``. The chain is emptied
+          with a warning.
+        - Molecule - the Molecule scenarios run in the installed collection, where
+          they matched no host and succeeded. A scenario now fails if it lacks a step,
+          a playbook, a host or a check. They no longer need the collection ``containers.podman``.
+        - Molecule - the demo and the Molecule scenarios no longer fail now and then
+          because a request gets the source port of an earlier one that was meant
+          to get no reply.
+        - 'Roles (node role, prepare and apply) - with ``kube_nat_mode: nftables``,
           they no longer set the sysctl ``net.ipv4.conf.all.route_localnet``. That
           mode does not need it, and has no rule that keeps other hosts away from
           the node''s loopback addresses. A node that already has the sysctl keeps
           it: remove its line from ``/etc/sysctl.d/90-nodenet.conf``, and set it to
           0.'
-        - plan - control characters and Markdown in comments and in the names of chains,
-          objects and hosts stay text in ``plan.md``. Control characters are also
-          escaped in the error messages of modules.
-        - plan - warns about a node on which a module has nothing to compare, for
-          example in IPVS mode.
-        - playbooks - always use the strategy ``linear``. With ``free``, apply went
-          on after a failed batch, and verify reported healthy nodes as failed.
-        - playbooks - fail if a part of ``nodenet_hosts`` matches nothing, if ``--limit``
-          leaves none of its hosts, or if the inventory is empty. Before, such a run
-          could succeed without doing anything.
-        - playbooks - print tables to standard error if the stdout callback is not
-          one for people, so that the output of ``ansible.posix.json`` is valid JSON.
-        - prerequisites role, node role, ``prepare`` and ``apply`` - a node keeps
+        - Roles (prerequisites role, node role, prepare and apply) - a node keeps
           the IPv6 routes that its kernel has from router advertisements. Before they
           switch on IPv6 forwarding, they set ``accept_ra=2`` on the interfaces with
           such routes, now and at boot. They refuse a node on which ifupdown would
           undo that. If a node has already lost its route, set ``accept_ra=2`` on
           that interface, wait for the route, and run ``prepare``.
-        - prerequisites role, node role, ``prepare`` and ``apply`` - they no longer
+        - Roles (prerequisites role, node role, prepare and apply) - they no longer
           set ``route_localnet`` if the node's service rules have no node ports on
           localhost, also if the mode or that option is only detected. On a node without
           service rules, ``prepare`` and the prerequisites role still decide by the
           variables. Nothing switches it off.
-        - rollback - undo one run, by default the newest on any node, and only on
-          the nodes that it has changed. Before, each node undid its own last change.
-          After a window that had stopped halfway, the nodes that it had not reached
-          therefore lost the window before it. The table shows the run and its time
-          for each node.
-        - service_loop_block - a cluster without a BGPConfiguration no longer gives
-          a warning.
-        - service_loop_block, calico_masq, floating_ip - input without BGPConfiguration,
-          Nodes, IPPools or FelixConfiguration no longer removes or resets the rules
-          that come from them. The modules refuse, unless ``allow_empty`` is set.
-        - verify - Calico's IPv6 chains are no longer missed if the node has none
-          and the cluster has no IPv6 pool.
-        - verify - if both iptables backends have chains of Calico, Felix's process
-          or the chains of the present pods tell which are in use. The advice could
-          be to delete those.
-        - 'verify - three kinds of outage were notes or warnings, and now make a node
-          ``broken``: the DNS of the cluster has no usable endpoint (``dns-down``)
-          or is blocked, a firewall blocks an endpoint on a node (``blocked``), or
-          the node has the address of a pod of another node (``address-conflict``).'
-        - verify and explain - UDP flows to node ports, external IPs and load balancer
-          IPs that were never translated were not reported.
-        - verify and explain - drops in Calico's chains that no policy asks for are
-          no longer reported as ``network-policy``. The new codes are ``pod-not-programmed``,
-          ``old-calico-chains``, ``set-lacks-pod`` and ``advertised-range``.
-        - verify, collect - a module whose kinds of objects were not read is ``not
-          compared``. explain no longer takes missing EndpointSlices for a Service
-          without endpoints.
-        - verify, collect, nftables_readiness - lost Services, an empty cluster and
-          overlapping networks are notes (``suspicious-input``) instead of errors.
-          These playbooks no longer change the Services that the next plan or apply
-          is compared with. ``cluster_snapshot`` has the option ``audit`` for this.
-          An audit still fails if its input lets it compare no node.
-        - verify, explain - a route whose gateway is an address of the node, as Cilium
-          writes it, counts as a direct route. It no longer gives the warning ``pod-route``.
-        - verify, explain - trace the outer packets of a tunnel with their true addresses
-          and interface. Before, the addresses of the Nodes were assumed, which is
-          wrong for a tunnel in a second network.
-        - verify, merge_reports, collect, plan - a run that stops early no longer
-          leaves the report of the run before it. The first task removes these files,
-          including ``plan.json``.
+        - Roles - the role ``node`` now uses its own variable, such as ``node_families``,
+          if that of the inner role is null, as the manual says and as audits do.
       major_changes:
-        - The new playbook ``molecule_init`` copies a Molecule scenario into your
-          repository. It applies your variables to containers with the names and addresses
-          of your nodes, and tests your Services, masquerading, floating IPs and blocked
-          ranges with real packets. See ``docs/molecule.md``.
-        - calico_masq, floating_ip, service_loop_block, calico_host_ips - the modules
-          work on Calico's nftables dataplane, in Calico 3.29 to 3.33. The rules are
-          compared with recordings of Felix 3.32.1, and derived from source code for
-          the other versions. The option ``dataplane`` has the new value ``nftables``,
-          and is detected from the node. A switch writes the new rules before it removes
-          the old ones, and ``state=absent`` removes them from both dataplanes.
-        - verify - with ``nodenet_connect``, an existing pod of each node connects
-          to pods on three other nodes, asks the cluster's DNS and tries full-sized
-          packets. This finds filters between nodes, faulty checksum offload and MTU
-          black holes, which show in the state of no node.
-        - 'verify, explain - check the network between the pods of different nodes:
-          routes in both families, tunnel devices, neighbours, FDB entries, VNI, port
-          and MAC address, the address that the CNI has chosen for a node, links that
-          are down, hairpin mode and MTUs. A node is ``broken`` if it definitely cannot
-          reach the pods of even one other node.'
-        - verify, explain, collect and nftables_readiness - with ``nodenet_access=pod``,
+        - Diagnosis (verify) - with ``nodenet_connect``, an existing pod of each node
+          connects to pods on three other nodes, asks the cluster's DNS and tries
+          full-sized packets. This finds filters between nodes, faulty checksum offload
+          and MTU black holes, which show in the state of no node.
+        - 'Diagnosis (verify, explain) - check the network between the pods of different
+          nodes: routes in both families, tunnel devices, neighbours, FDB entries,
+          VNI, port and MAC address, the address that the CNI has chosen for a node,
+          links that are down, hairpin mode and MTUs. A node is ``broken`` if it definitely
+          cannot reach the pods of even one other node.'
+        - Diagnosis (verify, explain, collect and nftables_readiness) - with ``nodenet_access=pod``,
           the nodes are read through privileged pods that the playbook creates and
           deletes. The nodes need no SSH, Python or iptables. ``nodenet_pod_image``,
           ``nodenet_pod_namespace`` and ``nodenet_pod_deadline`` configure the pods.
+        - Modules (calico_masq, floating_ip, service_loop_block, calico_host_ips)
+          - the modules work on Calico's nftables dataplane, in Calico 3.29 to 3.33.
+          The rules are compared with recordings of Felix 3.32.1, and derived from
+          source code for the other versions. The option ``dataplane`` has the new
+          value ``nftables``, and is detected from the node. A switch writes the new
+          rules before it removes the old ones, and ``state=absent`` removes them
+          from both dataplanes.
+        - Molecule - the new playbook ``molecule_init`` copies a Molecule scenario
+          into your repository. It applies your variables to containers with the names
+          and addresses of your nodes, and tests your Services, masquerading, floating
+          IPs and blocked ranges with real packets. See ``docs/molecule.md``.
       minor_changes:
-        - 'A kube-proxy or Felix that is newer than any recorded version gets the
-          note ``not-recorded`` instead of a warning. Chains, sets and rules that
-          it may have added are not reported as differences. The note ``unknown-additions``
+        - Change windows (apply, rollback) - after Ctrl-C, a lost node or a conflict
+          with another run, print the guards that are armed, their deadlines, and
+          the commands that roll back or confirm. The messages of the modules have
+          a command, too.
+        - Change windows (commit_guard) - add the option ``undo_confirmed``, and return
+          ``runs`` and ``clock`` for ``state=gathered``.
+        - Change windows (plan) - fails if a node would change and ``nodenet_fail_on``
+          has the new entry ``changes``. A list without it concerns only audits, as
+          before.
+        - "Change windows (plan) - table, page and Markdown begin with a switch of\
+          \ the mode or the backend and with changed options, such as ``mode nftables\
+          \ \u2192 iptables``. In check mode, the modules return them as ``option_changes``."
+        - Change windows - effects of Calico's rules name pools, floating IPs and
+          blocked ranges, such as ``pods of the pool default to the outside``. Each
+          entry of ``traffic.changes`` has the new key ``subject``.
+        - Change windows - guards, rollbacks, restoring after a reboot or a flush,
+          and ``follow`` work with Calico's nftables dataplane. A rollback restores
+          only the modules' own parts of the tables ``calico``, and also undoes a
+          switch of the dataplane.
+        - Change windows - in a plan with ``nodenet_current_endpoints``, the field
+          ``chains`` of a group names the service ports that change, as the diff does.
+        - 'Change windows - the comparison of traffic has a budget of steps. If it
+          cannot finish, ``traffic`` has the changes that were found, ``complete:
+          false`` and the reason in ``unfinished``. The diff, the table, Markdown
+          and the page say so, an audit has the finding ``traffic-unknown``, and ``refuse``
+          refuses the plan.'
+        - Diagnosis (explain) - ``nodenet_connect`` tries each endpoint and names
+          those that fail, and tries full-sized packets in both directions. It sends
+          nothing to link-local and metadata addresses.
+        - Diagnosis (explain) - a path whose result is uncertain on one node is followed
+          to the next node. If it definitely fails there, the answer is No.
+        - Diagnosis (explain) - each Yes names what was not checked, such as the network
+          between the nodes, the listener, or that a load balancer address is announced.
+          ``explain_step`` returns this as ``not_checked``.
+        - Diagnosis (explain) - the new variable ``destination`` takes a Service,
+          also a headless one, a pod with a port, or ``ADDRESS:PORT[/udp]``. ``service``
+          is another name for it and takes the same forms. If they differ, the one
+          that is given with ``-e`` counts.
+        - Diagnosis (nftables_readiness) - takes into account that TCP node ports
+          stay on ``127.0.0.1`` if the feature gate ``KubeProxyNFTablesLocalhostNodePorts``
+          is on and ``nodePortAddresses`` has ``localhost``.
+        - Diagnosis (nftables_readiness) - the findings ``calico_nested_pools`` and
+          ``calico_interface_filter`` name input on which Felix 3.32.1 crashes in
+          its nftables dataplane.
+        - Diagnosis (node_audit) - an audit and ``explain`` send about half as much
+          code to each node, which saves time on the controller.
+        - Diagnosis (verify and explain) - ask the health port of a running Felix
+          (``felix-unhealthy``), and note advertised service ranges without loop prevention
+          (``service-loop``).
+        - Diagnosis (verify and explain) - in IPVS mode, a Service that has the address
+          of another node is ``broken`` (``node-address-bound``). In the other modes,
+          an audit now gives only a note about such an external IP.
+        - Diagnosis (verify and explain) - name the network policy that denies a connection,
+          with direction, pod and the source address that it saw. The names come from
+          the rule comments of Calico and kube-router.
+        - Diagnosis (verify and explain) - report policies that cut pods off the cluster's
+          DNS (``dns-denied``, and ``dns-down`` for all pods).
+        - Diagnosis (verify and explain) - report replies that leave through another
+          interface than their request (``reply-path``), rules of the plugin portmap
+          for pods that are gone (``stale-host-port``), and UDP flows that miss a
+          host port.
+        - Diagnosis (verify and explain) - tell whether pods reach hosts outside the
+          cluster, and which pool or rule masquerades them. A node is ``broken`` if
+          it contradicts ``natOutgoing`` or the other nodes (``masquerade-missing``),
+          or has a pod in no IPPool (``pod-outside-pools``).
+        - Diagnosis (verify) - Calico's rules are compared on its nftables dataplane
+          too, on live nodes, in saved files and in archives. Such a node was ``not
+          compared``, and ``differs`` from saved files.
+        - Diagnosis (verify) - ``pod-not-programmed`` also covers the chains that
+          Felix has for kube-proxy's IPVS mode.
+        - Diagnosis (verify) - ``verify.html`` and ``verify.json`` have a matrix of
+          the nodes, with predicted and measured connections between their pods, and
+          the causes.
+        - Diagnosis (verify) - an audit needs less CPU time on each node, because
+          a healthy node no longer compiles the code that writes rules or describes
+          differences.
+        - Diagnosis (verify) - if some rules of a node cannot be compared, all reports
+          give the verdict of each part. ``verify.json`` has them as ``parts``.
+        - Diagnosis (verify) - nodes share a line of the table if their messages differ
+          only by their name, a process id or a path.
+        - Diagnosis (verify) - the advice for rules that differ, and that of the finding
+          ``other-option``, is worded more clearly. The codes are the same.
+        - Diagnosis (verify) - the new finding ``dns-cache`` reports a node-local
+          DNS cache that does not listen, or that a firewall keeps from the pods.
+        - Diagnosis (verify, merge_reports) - compare the nodes with each other, also
+          across slices. ``verify.json`` now has version 2, with the new key ``summaries``.
+          Files of version 1 can still be merged.
+        - Diagnosis (verify, merge_reports, plan, nftables_readiness) - write a JUnit
+          file with one test case for each node. An audit also writes ``verify.md``.
+          See ``docs/ci.md``.
+        - Diagnosis - ``collect`` also stores the state of links, tunnels, neighbours
+          and the FDB. Earlier releases cannot read the new archives. Earlier archives
+          can still be read.
+        - Diagnosis - ``verify``, ``explain`` and ``packet_trace`` read links, routes,
+          routing rules, neighbours and the FDB from the saved output of ``ip -j``
+          and ``bridge -j``. ``docs/files.md`` has the commands. With incomplete files,
+          routes are not checked, and the result names the missing command.
+        - 'Diagnosis - a kube-proxy or Felix that is newer than any recorded version
+          gets the note ``not-recorded`` instead of a warning. Chains, sets and rules
+          that it may have added are not reported as differences. The note ``unknown-additions``
           names them. On a node with such additions of an unsupported version, a module
           writes only with ``takeover: true``.'
-        - A variable of a role whose value is an undefined variable is no longer ignored
-          silently. A warning names it.
-        - Audits and explain read Pods, Namespaces and network policies, and the archive
-          of collect has them without commands and variables. Without the right to
-          list a kind, a note says that it was not checked. ``docs/security.md`` has
-          the ClusterRole with these rights.
-        - Audits, ``explain``, ``collect``, ``packet_trace`` and the readiness report
-          find ``iptables-save``, ``nft`` and ``ipset`` in k3s, MicroK8s and the containers
-          of kube-proxy and Felix, if the node's own are missing or too old. They
-          no longer need ``nsenter``. Runs that write still need these commands on
-          the node.
-        - Effects of Calico's rules name pools, floating IPs and blocked ranges, such
-          as ``pods of the pool default to the outside``. Each entry of ``traffic.changes``
-          has the new key ``subject``.
-        - Guards, rollbacks, restoring after a reboot or a flush, and ``follow`` work
-          with Calico's nftables dataplane. A rollback restores only the modules'
-          own parts of the tables ``calico``, and also undoes a switch of the dataplane.
-        - If one check of an audit fails or lacks a part of the node state, the audit
-          names it as ``not-diagnosed``, and reports the findings of all other checks.
-        - If the Python that Ansible uses on a node is older than 3.9, as on Ubuntu
-          20.04 and RHEL 8, modules, playbooks, the guard and the node agent use a
-          newer one that is installed. Otherwise the error names both versions and
-          a package.
-        - In a plan with ``nodenet_current_endpoints``, the field ``chains`` of a
-          group names the service ports that change, as the diff does.
-        - Last-applied configurations now have format 4, rollback snapshots format
-          3, and cluster snapshots format 5. Older files and plans still work.
-        - On a cluster that changes, the nodes compare their rules themselves, as
-          on a quiet cluster. The controller only checks the services that have changed
-          during the request.
-        - The collection works with ansible-core 2.18, which kubespray requires. With
-          an older version, playbooks, roles, modules and the inventory plugin stop
-          with a sentence that names both versions.
-        - 'The comparison of traffic has a budget of steps. If it cannot finish, ``traffic``
-          has the changes that were found, ``complete: false`` and the reason in ``unfinished``.
-          The diff, the table, Markdown and the page say so, an audit has the finding
-          ``traffic-unknown``, and ``refuse`` refuses the plan.'
-        - The playbook ``explain`` gives each cause the code that an audit gives it,
-          and ``explain_step`` returns them as ``findings``. It also runs the checks
-          of an audit that concern the connection, and needs four tasks for any path.
-        - The playbooks that only read have one play and fewer tasks, and report no
-          change. No playbook prints a warning about the discovered interpreter for
-          each node, or a source excerpt for a negative result such as drift. A long
-          task prints how many nodes are done.
-        - The reference lists the modules and filters for internal steps apart from
-          the others.
-        - The role ``node`` installs nft if ``calico_nat_dataplane`` is ``nftables``,
-          and no iptables and ipset if no module needs them.
-        - The service account of ``follow`` may read Calico's ClusterInformation,
+        - Diagnosis - audits and explain read Pods, Namespaces and network policies,
+          and the archive of collect has them without commands and variables. Without
+          the right to list a kind, a note says that it was not checked. ``docs/security.md``
+          has the ClusterRole with these rights.
+        - Diagnosis - audits, ``explain``, ``collect``, ``packet_trace`` and the readiness
+          report find ``iptables-save``, ``nft`` and ``ipset`` in k3s, MicroK8s and
+          the containers of kube-proxy and Felix, if the node's own are missing or
+          too old. They no longer need ``nsenter``. Runs that write still need these
+          commands on the node.
+        - Diagnosis - if one check of an audit fails or lacks a part of the node state,
+          the audit names it as ``not-diagnosed``, and reports the findings of all
+          other checks.
+        - Diagnosis - on a cluster that changes, the nodes compare their rules themselves,
+          as on a quiet cluster. The controller only checks the services that have
+          changed during the request.
+        - Diagnosis - the playbook ``explain`` gives each cause the code that an audit
+          gives it, and ``explain_step`` returns them as ``findings``. It also runs
+          the checks of an audit that concern the connection, and needs four tasks
+          for any path.
+        - 'Diagnosis - verify and explain tell why a Service does not work: its selector
+          matches no pod, its pods are not ready, its ``targetPort`` is wrong, or
+          the program listens only on loopback. They read the listeners in the namespaces
+          of the pods, and ask each ``healthCheckNodePort``.'
+        - Follow - the service account of ``follow`` may read Calico's ClusterInformation,
           which tells the API group that Calico uses. With the earlier rights, ``follow``
           chooses the group by the IPPools, and logs a warning if both groups have
           some.
-        - With ``--check --diff``, the modules list the options that change above
-          the diff.
-        - '``collect`` also stores the state of links, tunnels, neighbours and the
-          FDB. Earlier releases cannot read the new archives. Earlier archives can
-          still be read.'
-        - '``verify``, ``explain`` and ``packet_trace`` read links, routes, routing
-          rules, neighbours and the FDB from the saved output of ``ip -j`` and ``bridge
-          -j``. ``docs/files.md`` has the commands. With incomplete files, routes
-          are not checked, and the result names the missing command.'
-        - apply, rollback - after Ctrl-C, a lost node or a conflict with another run,
-          print the guards that are armed, their deadlines, and the commands that
-          roll back or confirm. The messages of the modules have a command, too.
-        - calico_masq - in nftables, nested pools, overlapping hosts and an interface
-          filter such as ``eth+`` are written in an equivalent form.
-        - calico_masq, floating_ip, service_loop_block, calico_host_ips - the option
-          ``kube_proxy_mode`` tells the detection which mode kube-proxy gets in the
-          same play.
-        - cluster_snapshot - snapshots record the kinds that were read and have no
-          objects. Older snapshots and plans stay valid.
-        - cluster_snapshot - the option ``workloads`` keeps Pods, Namespaces and policies
-          for ``node_audit``.
-        - cluster_snapshot - with the API as the source, Pods are read if floating
-          IPs are enabled, unless ``kinds`` is set. This needs the verb ``list`` for
-          the resource ``pods``. The new option ``floating_ips`` reads them in any
-          case.
-        - commit_guard - add the option ``undo_confirmed``, and return ``runs`` and
-          ``clock`` for ``state=gathered``.
-        - explain - ``nodenet_connect`` tries each endpoint and names those that fail,
-          and tries full-sized packets in both directions. It sends nothing to link-local
-          and metadata addresses.
-        - explain - a path whose result is uncertain on one node is followed to the
-          next node. If it definitely fails there, the answer is No.
-        - explain - each Yes names what was not checked, such as the network between
-          the nodes, the listener, or that a load balancer address is announced. ``explain_step``
-          returns this as ``not_checked``.
-        - explain - the new variable ``destination`` takes a Service, also a headless
-          one, a pod with a port, or ``ADDRESS:PORT[/udp]``. ``service`` is another
-          name for it and takes the same forms. If they differ, the one that is given
-          with ``-e`` counts.
-        - kube_nat_chains - the documentation lists the fields of inline Services
-          and EndpointSlices, and has an example.
-        - kube_nat_chains, calico_masq, floating_ip, service_loop_block - warnings
-          name probable mistakes in inline data and in cluster files that were written
-          by hand, and suggest a correction. Examples are misspelled keys, an EndpointSlice
-          that matches no Service or port, and an address of the node as a floating
-          IP.
-        - molecule - the scenarios of the Calico modules run on Calico's nftables
+        - General (plan, verify) - the version in ``plan.json``, ``verify.json`` and
+          the reports identifies the release. Plans, reports and archives of 0.1.0
+          are still accepted.
+        - General - if the Python that Ansible uses on a node is older than 3.9, as
+          on Ubuntu 20.04 and RHEL 8, modules, playbooks, the guard and the node agent
+          use a newer one that is installed. Otherwise the error names both versions
+          and a package.
+        - General - last-applied configurations now have format 4, rollback snapshots
+          format 3, and cluster snapshots format 5. Older files and plans still work.
+        - General - the collection works with ansible-core 2.18, which kubespray requires.
+          With an older version, playbooks, roles, modules and the inventory plugin
+          stop with a sentence that names both versions.
+        - General - the playbooks that only read have one play and fewer tasks, and
+          report no change. No playbook prints a warning about the discovered interpreter
+          for each node, or a source excerpt for a negative result such as drift.
+          A long task prints how many nodes are done.
+        - General - the reference lists the modules and filters for internal steps
+          apart from the others.
+        - Input (cluster_snapshot) - snapshots record the kinds that were read and
+          have no objects. Older snapshots and plans stay valid.
+        - Input (cluster_snapshot) - the option ``workloads`` keeps Pods, Namespaces
+          and policies for ``node_audit``.
+        - Input (cluster_snapshot) - with the API as the source, Pods are read if
+          floating IPs are enabled, unless ``kinds`` is set. This needs the verb ``list``
+          for the resource ``pods``. The new option ``floating_ips`` reads them in
+          any case.
+        - Modules (calico_masq) - in nftables, nested pools, overlapping hosts and
+          an interface filter such as ``eth+`` are written in an equivalent form.
+        - Modules (calico_masq, floating_ip, service_loop_block, calico_host_ips)
+          - the option ``kube_proxy_mode`` tells the detection which mode kube-proxy
+          gets in the same play.
+        - Modules (kube_nat_chains) - the documentation lists the fields of inline
+          Services and EndpointSlices, and has an example.
+        - Modules (kube_nat_chains, calico_masq, floating_ip, service_loop_block)
+          - warnings name probable mistakes in inline data and in cluster files that
+          were written by hand, and suggest a correction. Examples are misspelled
+          keys, an EndpointSlice that matches no Service or port, and an address of
+          the node as a floating IP.
+        - Modules - with ``--check --diff``, the modules list the options that change
+          above the diff.
+        - Molecule - the scenarios of the Calico modules run on Calico's nftables
           dataplane with ``NODENET_DATAPLANE=nftables``.
-        - nftables_readiness - takes into account that TCP node ports stay on ``127.0.0.1``
-          if the feature gate ``KubeProxyNFTablesLocalhostNodePorts`` is on and ``nodePortAddresses``
-          has ``localhost``.
-        - nftables_readiness - the findings ``calico_nested_pools`` and ``calico_interface_filter``
-          name input on which Felix 3.32.1 crashes in its nftables dataplane.
-        - node_agent - the return value ``python`` is the path of an interpreter that
-          can run the agent.
-        - node_audit - an audit and ``explain`` send about half as much code to each
-          node, which saves time on the controller.
-        - plan - fails if a node would change and ``nodenet_fail_on`` has the new
-          entry ``changes``. A list without it concerns only audits, as before.
-        - "plan - table, page and Markdown begin with a switch of the mode or the\
-          \ backend and with changed options, such as ``mode nftables \u2192 iptables``.\
-          \ In check mode, the modules return them as ``option_changes``."
-        - plan, verify - the version in ``plan.json``, ``verify.json`` and the reports
-          identifies the release. Plans, reports and archives of 0.1.0 are still accepted.
-        - verify - Calico's rules are compared on its nftables dataplane too, on live
-          nodes, in saved files and in archives. Such a node was ``not compared``,
-          and ``differs`` from saved files.
-        - verify - ``pod-not-programmed`` also covers the chains that Felix has for
-          kube-proxy's IPVS mode.
-        - verify - ``verify.html`` and ``verify.json`` have a matrix of the nodes,
-          with predicted and measured connections between their pods, and the causes.
-        - verify - an audit needs less CPU time on each node, because a healthy node
-          no longer compiles the code that writes rules or describes differences.
-        - verify - if some rules of a node cannot be compared, all reports give the
-          verdict of each part. ``verify.json`` has them as ``parts``.
-        - verify - nodes share a line of the table if their messages differ only by
-          their name, a process id or a path.
-        - verify - the advice for rules that differ, and that of the finding ``other-option``,
-          is worded more clearly. The codes are the same.
-        - verify - the new finding ``dns-cache`` reports a node-local DNS cache that
-          does not listen, or that a firewall keeps from the pods.
-        - verify and explain - ask the health port of a running Felix (``felix-unhealthy``),
-          and note advertised service ranges without loop prevention (``service-loop``).
-        - verify and explain - in IPVS mode, a Service that has the address of another
-          node is ``broken`` (``node-address-bound``). In the other modes, an audit
-          now gives only a note about such an external IP.
-        - verify and explain - name the network policy that denies a connection, with
-          direction, pod and the source address that it saw. The names come from the
-          rule comments of Calico and kube-router.
-        - verify and explain - report policies that cut pods off the cluster's DNS
-          (``dns-denied``, and ``dns-down`` for all pods).
-        - verify and explain - report replies that leave through another interface
-          than their request (``reply-path``), rules of the plugin portmap for pods
-          that are gone (``stale-host-port``), and UDP flows that miss a host port.
-        - verify and explain - tell whether pods reach hosts outside the cluster,
-          and which pool or rule masquerades them. A node is ``broken`` if it contradicts
-          ``natOutgoing`` or the other nodes (``masquerade-missing``), or has a pod
-          in no IPPool (``pod-outside-pools``).
-        - 'verify and explain tell why a Service does not work: its selector matches
-          no pod, its pods are not ready, its ``targetPort`` is wrong, or the program
-          listens only on loopback. They read the listeners in the namespaces of the
-          pods, and ask each ``healthCheckNodePort``.'
-        - verify, merge_reports - compare the nodes with each other, also across slices.
-          ``verify.json`` now has version 2, with the new key ``summaries``. Files
-          of version 1 can still be merged.
-        - verify, merge_reports, plan, nftables_readiness - write a JUnit file with
-          one test case for each node. An audit also writes ``verify.md``. See ``docs/ci.md``.
+        - Roles (node_agent) - the return value ``python`` is the path of an interpreter
+          that can run the agent.
+        - Roles - a variable of a role whose value is an undefined variable is no
+          longer ignored silently. A warning names it.
+        - Roles - the role ``node`` installs nft if ``calico_nat_dataplane`` is ``nftables``,
+          and no iptables and ipset if no module needs them.
       release_summary: The audit and ``explain`` diagnose the pod network, with its
         routes, tunnels and policies, and ``nodenet_connect`` tests it with real connections.
         Nodes can be read through pods instead of SSH. The Calico modules work on
@@ -623,251 +654,261 @@ releases:
   0.3.0:
     changes:
       breaking_changes:
-        - api - the proxy is chosen as by kubectl. ``ALL_PROXY`` is not read, and
-          ``NO_PROXY`` does not apply to ``proxy-url``. If you relied on either, set
-          the option ``proxy`` or ``no_proxy``.
-        - follow role - run the role again. Its unit now has the capability ``SYS_ADMIN``
-          and may create network namespaces, which it needs on a node where other
-          programs change nftables all the time.
+        - Follow (follow role) - run the role again. Its unit now has the capability
+          ``SYS_ADMIN`` and may create network namespaces, which it needs on a node
+          where other programs change nftables all the time.
+        - Input (api) - the proxy is chosen as by kubectl. ``ALL_PROXY`` is not read,
+          and ``NO_PROXY`` does not apply to ``proxy-url``. If you relied on either,
+          set the option ``proxy`` or ``no_proxy``.
       bugfixes:
-        - A check that crashes fails the audit, with the code ``check-failed``.
-        - A client certificate of a credential plugin is renewed during a run. If
-          the plugin fails, the error has its message.
-        - A damaged saved file no longer hides the outages that the other files show.
-          A warning names each file of a node that is not used.
-        - A plan names a switch of Calico's dataplane also on a node without a last-applied
-          configuration.
-        - A plan no longer says that all clients of a service are masqueraded if pods
-          keep their address. The result has the masqueraded clients in ``masqueraded_from``.
-        - A program that is only known by an interface or a table is no longer called
-          running.
-        - A routing table for other packets no longer hides a missing route or tunnel.
-        - A table that could not be read no longer gives a No.
-        - After Ctrl-C, SIGTERM or SIGHUP, the playbooks name an armed guard also
-          on the terminal, because the same signal ends ``tee``. They also name a
-          guard that was being armed at that moment.
-        - All modules - a list that the kernel ends with an error is no longer taken
-          for an empty one.
-        - All modules and the node agent - a command such as ``iptables-restore``
-          that hangs is ended after 20 seconds without work, or after a limit that
-          grows with its input. Before, it kept the node locked without limit.
-        - All modules that write rules warn, also in check mode, if the node agent
-          or the service of the role ``follow`` would undo the task, and name the
-          remedy.
-        - All modules, audits and the node agent - reads, writes and rollbacks now
-          finish while another program, such as fail2ban or Felix, changes nftables
-          many times a second. With many rules they waited without limit, and a guard
-          did not roll back.
-        - All playbooks fail if ``--tags``, ``--skip-tags`` or ``--start-at-task``
+        - Change windows (commit_guard) - a rollback logs who holds the node's lock,
+          and kills a module or another program of the collection that does not release
+          it. A rollback whose command hangs is tried again.
+        - Change windows (remove playbook) - if one module fails, healing no longer
+          restores the rules that other modules have removed.
+        - Change windows - a plan names a switch of Calico's dataplane also on a node
+          without a last-applied configuration.
+        - Change windows - a plan no longer says that all clients of a service are
+          masqueraded if pods keep their address. The result has the masqueraded clients
+          in ``masqueraded_from``.
+        - Change windows - after Ctrl-C, SIGTERM or SIGHUP, the playbooks name an
+          armed guard also on the terminal, because the same signal ends ``tee``.
+          They also name a guard that was being armed at that moment.
+        - Change windows - the effects of a plan for Calico's rules in iptables take
+          the nftables tables of Calico and kube-proxy into account. Ranges that these
+          already block are no longer listed as newly dropped.
+        - Change windows - the playbook ``apply`` refuses a switch such as ``nodenet_commit_confirm``
+          that is neither true nor false, and a probe whose ``retries`` or ``delay``
+          is no number. Before, such a switch counted as false.
+        - Diagnosis (explain) - without a node's routes, ``dns-denied`` no longer
+          names the policy of another pod.
+        - Diagnosis (verify) - a label or a policy that changes during the audit no
+          longer causes ``set-lacks-pod``.
+        - Diagnosis (verify) - a node is not ``broken`` because it has no route to
+          the pods of a Node that is not ready.
+        - Diagnosis (verify) - a ready pod that listens on no port is a note, and
+          the ``targetPort`` of a headless Service is ignored.
+        - Diagnosis (verify) - findings about delivery have the specific fix that
+          ``explain`` prints.
+        - Diagnosis (verify) - the summary says ``1 differs``, and the page shows
+          quoted rules as code.
+        - Diagnosis (verify) - warnings with the same text keep all of their hosts.
+        - Diagnosis (verify, explain) - a Docker bridge that hides another node or
+          the router to it is reported as ``no-route``.
+        - Diagnosis (verify, explain) - a drop in a chain such as ``SITE-POLICY``
+          is ``blocked``, unless a policy engine owns the chain.
+        - Diagnosis (verify, explain) - the outer packets of VXLAN follow the node's
+          routes, also if the tunnel has the option ``dev``. A Docker bridge or a
+          VPN that takes them is no longer missed.
+        - Diagnosis (verify, plan, collect, nftables_readiness) - after Ctrl-C or
+          SIGTERM, the reports have the results of the finished nodes. Only the other
+          nodes are errors.
+        - Diagnosis - ``explain`` says Yes only if the state of the nodes shows each
+          step. It says Unknown for missing files, for eBPF dataplanes, for links
+          of other kinds, and for a gateway that is not known to reach the pods. Real
+          connections decide in these cases.
+        - Diagnosis - a check that crashes fails the audit, with the code ``check-failed``.
+        - Diagnosis - a damaged saved file no longer hides the outages that the other
+          files show. A warning names each file of a node that is not used.
+        - Diagnosis - a routing table for other packets no longer hides a missing
+          route or tunnel.
+        - Diagnosis - a table that could not be read no longer gives a No.
+        - Diagnosis - the output of ``nft -j -n`` and ``nft -S`` no longer makes a
+          healthy node differ. With ``nft -t``, the node is ``not compared``.
+        - Diagnosis - the pod network is diagnosed also if kube-proxy's rules are
+          not compared.
+        - 'Diagnosis - these are no longer alarms: a VLAN with a smaller MTU than
+          its parent, a tunnel that a mark routes into a trusted link, and Kube-OVN
+          beside old annotations of flannel.'
+        - Diagnosis - with ``nodenet_connect``, ``explain`` no longer takes a rule
+          against large pings for an outage.
+        - Follow - the service reports a command that hangs in its log and in ``status``,
+          and goes on. SIGTERM also ends it while a command hangs or another program
+          holds the lock.
+        - General (playbooks) - a node that hangs, or whose SSH session freezes, no
+          longer keeps a playbook waiting for ever. It fails after ``nodenet_node_timeout``
+          (240 seconds for one command, more in large clusters), and the other nodes
+          are reported. Raise the variable if one of your probes takes longer.
+        - General - all playbooks fail if ``--tags``, ``--skip-tags`` or ``--start-at-task``
           would run only a part of them, or nothing at all. Before, an emptied ``verify``
           or ``apply`` succeeded. A playbook of your own can still select or leave
           out a whole imported playbook by a tag.
-        - An encrypted file in the directory of a cluster was skipped with a warning,
-          so its objects lost their rules. It is now read, and it is an error if the
-          run has no password for it.
-        - An export in YAML with the scalar ``=`` is read.
-        - Commands in pods use the same proxy as other requests, and survive a load
-          balancer that cuts idle connections. For ``follow``, a quiet watch that
-          is cut is no failure.
-        - If ``ipset save`` hangs, the module no longer goes on to read each set,
-          but reports it.
-        - Molecule scenario for users - a misspelled or invalid variable of any host
-          fails the run. The setting ``own_variables`` lists variables that have another
-          purpose.
-        - Molecule scenario for users - verify fails if the variables have changed
-          since converge, instead of testing the old rules.
-        - Molecule scenarios - the containers work on machines with AppArmor, such
-          as Debian and Ubuntu. They also run without SELinux separation.
-        - The effects of a plan for Calico's rules in iptables take the nftables tables
-          of Calico and kube-proxy into account. Ranges that these already block are
-          no longer listed as newly dropped.
-        - The options ``host``, ``api_key``, ``ca_cert`` and ``validate_certs`` win
-          over a kubeconfig that has a token.
-        - The output of ``nft -j -n`` and ``nft -S`` no longer makes a healthy node
-          differ. With ``nft -t``, the node is ``not compared``.
-        - The playbook ``apply`` refuses a switch such as ``nodenet_commit_confirm``
-          that is neither true nor false, and a probe whose ``retries`` or ``delay``
-          is no number. Before, such a switch counted as false.
-        - The pod network is diagnosed also if kube-proxy's rules are not compared.
-        - 'These are no longer alarms: a VLAN with a smaller MTU than its parent,
-          a tunnel that a mark routes into a trusted link, and Kube-OVN beside old
-          annotations of flannel.'
-        - With ``expect_plan`` or ``refuse``, a module that must plan again while
-          it writes, as on a busy node, writes only what is left of the checked plan.
-          If another program has changed its chains meanwhile, it undoes the run and
-          fails.
-        - With ``nodenet_connect``, ``explain`` no longer takes a rule against large
-          pings for an outage.
-        - With ``remember=true`` and one family in ``families``, ``state=absent``
-          keeps the other family in the last-applied configuration, and ``state=present``
-          warns if the other family is no longer restored.
-        - '``explain`` says Yes only if the state of the nodes shows each step. It
-          says Unknown for missing files, for eBPF dataplanes, for links of other
-          kinds, and for a gateway that is not known to reach the pods. Real connections
-          decide in these cases.'
-        - cluster_snapshot - an IPPool that only load balancers use may be inside
-          a network of nodes.
-        - cluster_snapshot, inventory plugin, playbooks - a server that sends single
-          bytes or endless pages no longer keeps a run waiting, and neither does a
-          credential plugin. A login in a browser that takes more than 60 seconds
+        - Input (cluster_snapshot) - an IPPool that only load balancers use may be
+          inside a network of nodes.
+        - Input (cluster_snapshot, inventory plugin, playbooks) - a server that sends
+          single bytes or endless pages no longer keeps a run waiting, and neither
+          does a credential plugin. A login in a browser that takes more than 60 seconds
           needs a larger ``timeout``.
-        - cluster_snapshot, inventory plugin, playbooks - an API server that does
-          not answer now costs ``timeout`` once, and not four times for each kind.
-          The kinds of Pods and policies that were not read are named.
-        - commit_guard - a rollback logs who holds the node's lock, and kills a module
-          or another program of the collection that does not release it. A rollback
-          whose command hangs is tried again.
-        - explain - without a node's routes, ``dns-denied`` no longer names the policy
-          of another pod.
-        - follow - the service reports a command that hangs in its log and in ``status``,
-          and goes on. SIGTERM also ends it while a command hangs or another program
-          holds the lock.
-        - kube_nat_chains, node_audit - the rules now follow the feature gates ``LoadBalancerIPMode``,
-          ``MultiCIDRServiceAllocator``, ``PreferSameTrafficDistribution``, ``ProxyTerminatingEndpoints``,
-          ``ServiceInternalTrafficPolicy``, ``ServiceTrafficDistribution``, ``TopologyAwareHints``,
-          ``AllAlpha`` and ``AllBeta``.
-        - kube_nat_chains, node_audit, explain - with the feature gate ``AllowServiceExternalIPs``
+        - Input (cluster_snapshot, inventory plugin, playbooks) - an API server that
+          does not answer now costs ``timeout`` once, and not four times for each
+          kind. The kinds of Pods and policies that were not read are named.
+        - Input - a client certificate of a credential plugin is renewed during a
+          run. If the plugin fails, the error has its message.
+        - Input - an encrypted file in the directory of a cluster was skipped with
+          a warning, so its objects lost their rules. It is now read, and it is an
+          error if the run has no password for it.
+        - Input - an export in YAML with the scalar ``=`` is read.
+        - Input - commands in pods use the same proxy as other requests, and survive
+          a load balancer that cuts idle connections. For ``follow``, a quiet watch
+          that is cut is no failure.
+        - Input - the options ``host``, ``api_key``, ``ca_cert`` and ``validate_certs``
+          win over a kubeconfig that has a token.
+        - Modules (all modules and the node agent) - a command such as ``iptables-restore``
+          that hangs is ended after 20 seconds without work, or after a limit that
+          grows with its input. Before, it kept the node locked without limit.
+        - Modules (all modules) - a list that the kernel ends with an error is no
+          longer taken for an empty one.
+        - Modules (all modules, audits and the node agent) - reads, writes and rollbacks
+          now finish while another program, such as fail2ban or Felix, changes nftables
+          many times a second. With many rules they waited without limit, and a guard
+          did not roll back.
+        - Modules (kube_nat_chains, node_audit) - the rules now follow the feature
+          gates ``LoadBalancerIPMode``, ``MultiCIDRServiceAllocator``, ``PreferSameTrafficDistribution``,
+          ``ProxyTerminatingEndpoints``, ``ServiceInternalTrafficPolicy``, ``ServiceTrafficDistribution``,
+          ``TopologyAwareHints``, ``AllAlpha`` and ``AllBeta``.
+        - Modules (kube_nat_chains, node_audit, explain) - with the feature gate ``AllowServiceExternalIPs``
           off, external IPs no longer get rules, and none are expected. The note ``external-ips-off``
           names the Services.
-        - node agent - ``heal`` repeats a restore that was killed or could not be
-          undone, even if the marker rules exist.
-        - node role, apply playbook - ``node_persistence=false`` deletes the configurations
-          that earlier runs have stored for the modules of the run, and removes the
-          timer and the boot unit if nothing is left to restore. They undid the run.
-        - playbooks - a node that hangs, or whose SSH session freezes, no longer keeps
-          a playbook waiting for ever. It fails after ``nodenet_node_timeout`` (240
-          seconds for one command, more in large clusters), and the other nodes are
-          reported. Raise the variable if one of your probes takes longer.
-        - prerequisites role - it no longer sets ``route_localnet`` on a node whose
-          service rules cannot be read. It warns.
-        - prerequisites role - on release 10 of the Red Hat family, it installs ``kernel-modules-extra``
-          also in nftables mode.
-        - remove playbook - if one module fails, healing no longer restores the rules
-          that other modules have removed.
-        - service_loop_block - an advertised IPPool that only load balancers use causes
-          no warning.
-        - verify - a label or a policy that changes during the audit no longer causes
-          ``set-lacks-pod``.
-        - verify - a node is not ``broken`` because it has no route to the pods of
-          a Node that is not ready.
-        - verify - a ready pod that listens on no port is a note, and the ``targetPort``
-          of a headless Service is ignored.
-        - verify - findings about delivery have the specific fix that ``explain``
-          prints.
-        - verify - the summary says ``1 differs``, and the page shows quoted rules
-          as code.
-        - verify - warnings with the same text keep all of their hosts.
-        - verify, explain - a Docker bridge that hides another node or the router
-          to it is reported as ``no-route``.
-        - verify, explain - a drop in a chain such as ``SITE-POLICY`` is ``blocked``,
-          unless a policy engine owns the chain.
-        - verify, explain - the outer packets of VXLAN follow the node's routes, also
-          if the tunnel has the option ``dev``. A Docker bridge or a VPN that takes
-          them is no longer missed.
-        - verify, plan, collect, nftables_readiness - after Ctrl-C or SIGTERM, the
-          reports have the results of the finished nodes. Only the other nodes are
-          errors.
+        - Modules (service_loop_block) - an advertised IPPool that only load balancers
+          use causes no warning.
+        - Modules - a program that is only known by an interface or a table is no
+          longer called running.
+        - Modules - all modules that write rules warn, also in check mode, if the
+          node agent or the service of the role ``follow`` would undo the task, and
+          name the remedy.
+        - Modules - if ``ipset save`` hangs, the module no longer goes on to read
+          each set, but reports it.
+        - Modules - with ``expect_plan`` or ``refuse``, a module that must plan again
+          while it writes, as on a busy node, writes only what is left of the checked
+          plan. If another program has changed its chains meanwhile, it undoes the
+          run and fails.
+        - Modules - with ``remember=true`` and one family in ``families``, ``state=absent``
+          keeps the other family in the last-applied configuration, and ``state=present``
+          warns if the other family is no longer restored.
+        - Molecule (scenario for users) - a misspelled or invalid variable of any
+          host fails the run. The setting ``own_variables`` lists variables that have
+          another purpose.
+        - Molecule (scenario for users) - verify fails if the variables have changed
+          since converge, instead of testing the old rules.
+        - Molecule (scenarios) - the containers work on machines with AppArmor, such
+          as Debian and Ubuntu. They also run without SELinux separation.
+        - Roles (node agent) - ``heal`` repeats a restore that was killed or could
+          not be undone, even if the marker rules exist.
+        - Roles (node role, apply playbook) - ``node_persistence=false`` deletes the
+          configurations that earlier runs have stored for the modules of the run,
+          and removes the timer and the boot unit if nothing is left to restore. They
+          undid the run.
+        - Roles (prerequisites role) - it no longer sets ``route_localnet`` on a node
+          whose service rules cannot be read. It warns.
+        - Roles (prerequisites role) - on release 10 of the Red Hat family, it installs
+          ``kernel-modules-extra`` also in nftables mode.
       major_changes:
-        - The diagnosis has one model of the pod network. It checks BGP sessions (``bgp-down``),
-          the peers and allowed IPs of WireGuard (``allowed-ips``), and the gateway
-          of pods (``pod-gateway``).
-        - With ``nodenet_connect``, ``explain`` and ``verify`` follow real packets
-          to the place where they are lost. For a client outside the cluster, ``explain``
-          has the variable ``nodenet_watch``.
-        - With ``nodenet_strict`` set to true, ``apply`` demands a reviewed plan,
-          a probe and a guard. It refuses hosts that are no Nodes, and dropped or
-          rejected connections that the plan did not show. The example inventory sets
-          it.
+        - Change windows - with ``nodenet_strict`` set to true, ``apply`` demands
+          a reviewed plan, a probe and a guard. It refuses hosts that are no Nodes,
+          and dropped or rejected connections that the plan did not show. The example
+          inventory sets it.
+        - Diagnosis - the diagnosis has one model of the pod network. It checks BGP
+          sessions (``bgp-down``), the peers and allowed IPs of WireGuard (``allowed-ips``),
+          and the gateway of pods (``pod-gateway``).
+        - Diagnosis - with ``nodenet_connect``, ``explain`` and ``verify`` follow
+          real packets to the place where they are lost. For a client outside the
+          cluster, ``explain`` has the variable ``nodenet_watch``.
       minor_changes:
-        - A host that the inventory knows by its FQDN or by an address finds its Node,
-          in the modules, roles, playbooks and audits. This also applies if ``node_name``
-          only repeats the inventory's name. If several Nodes fit, the task fails.
-        - An audit warns about a Node that is not ready, and about one whose kube-proxy
-          or CNI agent is gone.
-        - An export in YAML needs no more memory than one in JSON. Merge keys are
-          read.
-        - Audits and ``explain`` read Calico's BGPPeers. Allow the verb ``list`` for
-          ``bgppeers``, or a note says that they were not checked.
-        - Cluster snapshots have format 6, ``verify.json`` has 3, and collected nodes
-          have 4. Older ones are still read.
-        - Exports, saved files and archives on the controller can be encrypted with
-          Ansible Vault.
-        - If a module fails without root or the capability ``NET_ADMIN``, its message
-          says so, and names ``become``.
-        - Molecule scenario for users - each different set of variables gets a container,
+        - Change windows - ``plan.md`` and ``plan.html`` say which inventory, limit,
+          batches, guard, probes and refusals apply, and whether the window is strict.
+          ``plan_report`` has the option ``window`` for that.
+        - Change windows - the file ``plan.json`` has format 3, with the dropped and
+          rejected connections that the plan shows. Older plans are still accepted,
+          and count as plans that have shown none.
+        - Change windows - the new effect ``unblocked`` means that connections to
+          unused service addresses are no longer dropped or rejected. A plan shows
+          it as harmful, and ``refuse`` accepts it. Such changes were counted as ``delivered``.
+        - Change windows - the playbooks ``plan`` and ``apply`` run all modules of
+          a node in one task, so their output is much shorter. The guard of a node
+          is armed right before its rules are written.
+        - Diagnosis (explain) - the answer is Unknown instead of Yes if a next hop
+          has not answered ARP, if a permanent neighbour entry is outdated, or if
+          a port of a bridge does not forward.
+        - Diagnosis (verify) - findings of a node with the same deciding rule, sysctl,
+          route or link are shown as one.
+        - Diagnosis (verify) - the page and the Markdown report explain their codes.
+          The manual has a heading for each code.
+        - Diagnosis (verify) - the warning ``host-policy`` reports a policy for a
+          host endpoint that cuts the node's pods off.
+        - Diagnosis (verify, explain) - ``felix-unhealthy`` names the policy or rule
+          that blocks Felix's health port on localhost.
+        - Diagnosis (verify, explain) - a denial names Calico's tier, the host endpoint,
+          and ``preDNAT``, ``doNotTrack`` or ``applyOnForward``. ``explain`` prints
+          the destination and port that the policy saw, and where a rule can allow
+          the connection. The comments of kube-router 2.11 are read.
+        - Diagnosis (verify, explain) - add the warnings ``client-address-lost``,
+          ``not-announced`` and ``conntrack-timeout``.
+        - Diagnosis (verify, explain) - find more UDP flows to a host port that lead
+          to a deleted pod, and print the command that deletes them.
+        - Diagnosis (verify, explain) - listeners are read from ``/proc`` if the kernel
+          lacks socket diagnostics.
+        - Diagnosis - an audit warns about a Node that is not ready, and about one
+          whose kube-proxy or CNI agent is gone.
+        - Diagnosis - audits and ``explain`` read Calico's BGPPeers. Allow the verb
+          ``list`` for ``bgppeers``, or a note says that they were not checked.
+        - Diagnosis - saved files can have the plain output of ``ip`` and ``bridge``,
+          or ``iptables -S`` of only the tables nat and filter. Their content tells
+          the command. The routes and links in sosreports and in Rancher's bundles
+          are read.
+        - Diagnosis - the background process of an audit has a log, which its failures
+          name.
+        - Diagnosis - with ``nodenet_connect``, ``verify`` also connects to a cluster
+          IP, from a pod and from the node itself.
+        - General (playbooks) - the progress names the nodes that a task waits for.
+        - General - a host that the inventory knows by its FQDN or by an address finds
+          its Node, in the modules, roles, playbooks and audits. This also applies
+          if ``node_name`` only repeats the inventory's name. If several Nodes fit,
+          the task fails.
+        - General - cluster snapshots have format 6, ``verify.json`` has 3, and collected
+          nodes have 4. Older ones are still read.
+        - General - the collection no longer depends on ``ansible.posix``.
+        - Input (cluster_snapshot) - the new option ``api.total_timeout`` limits all
+          requests of a task together, by default to 900 seconds. The inventory plugin
+          has the new option ``timeout``.
+        - Input - an export in YAML needs no more memory than one in JSON. Merge keys
+          are read.
+        - Input - exports, saved files and archives on the controller can be encrypted
+          with Ansible Vault.
+        - Input - the keys ``as-uid`` and ``as-user-extra`` of a kubeconfig are used.
+          Reading from the API no longer needs the collection kubernetes.core.
+        - Modules (calico_masq, floating_ip, kube_nat_chains, service_loop_block)
+          - ``state=absent`` with inline entries warns and names the other entries
+          that it removes. So does a loop whose items replace each other.
+        - Modules (calico_masq, floating_ip, service_loop_block) - with the new option
+          ``exclusive=false``, a task adds, changes or removes only the entries that
+          it names.
+        - Modules (kube_nat_chains) - the new option ``feature_gates`` has the feature
+          gates of kube-proxy that change its rules. By default they are detected,
+          also in audits of IPVS mode. Last-applied configurations have format 5.
+        - Modules - if a module fails without root or the capability ``NET_ADMIN``,
+          its message says so, and names ``become``.
+        - 'Modules - the modules that change rules return ``is_node: false`` for a
+          host that is no Node of the cluster. Such hosts stand first in a plan, with
+          a warning.'
+        - Molecule (scenario for users) - each different set of variables gets a container,
           up to 6 unless ``max_hosts`` is set. The step verify names the hosts whose
           variables were not tested. The step converge replaces the containers if
           other hosts are chosen.
-        - Molecule scenario for users - each run writes ``nodenet-junit.xml`` to the
-          scenario's directory, also if it fails.
-        - Saved files can have the plain output of ``ip`` and ``bridge``, or ``iptables
-          -S`` of only the tables nat and filter. Their content tells the command.
-          The routes and links in sosreports and in Rancher's bundles are read.
-        - The background process of an audit has a log, which its failures name.
-        - The collection no longer depends on ``ansible.posix``.
-        - The file ``plan.json`` has format 3, with the dropped and rejected connections
-          that the plan shows. Older plans are still accepted, and count as plans
-          that have shown none.
-        - The keys ``as-uid`` and ``as-user-extra`` of a kubeconfig are used. Reading
-          from the API no longer needs the collection kubernetes.core.
-        - 'The modules that change rules return ``is_node: false`` for a host that
-          is no Node of the cluster. Such hosts stand first in a plan, with a warning.'
-        - The new effect ``unblocked`` means that connections to unused service addresses
-          are no longer dropped or rejected. A plan shows it as harmful, and ``refuse``
-          accepts it. Such changes were counted as ``delivered``.
-        - The playbook ``molecule_init`` also writes ``requirements.yml`` and a CI
-          file if ``nodenet_ci`` is ``github`` or ``gitlab``. Molecule then tests
-          each pull request, and a protected job publishes the plan. See ``docs/ci.md``.
-        - The playbooks ``plan`` and ``apply`` run all modules of a node in one task,
-          so their output is much shorter. The guard of a node is armed right before
-          its rules are written.
-        - With ``nodenet_connect``, ``verify`` also connects to a cluster IP, from
-          a pod and from the node itself.
-        - '``plan.md`` and ``plan.html`` say which inventory, limit, batches, guard,
-          probes and refusals apply, and whether the window is strict. ``plan_report``
-          has the option ``window`` for that.'
-        - calico_masq, floating_ip, kube_nat_chains, service_loop_block - ``state=absent``
-          with inline entries warns and names the other entries that it removes. So
-          does a loop whose items replace each other.
-        - calico_masq, floating_ip, service_loop_block - with the new option ``exclusive=false``,
-          a task adds, changes or removes only the entries that it names.
-        - cluster_snapshot - the new option ``api.total_timeout`` limits all requests
-          of a task together, by default to 900 seconds. The inventory plugin has
-          the new option ``timeout``.
-        - explain - the answer is Unknown instead of Yes if a next hop has not answered
-          ARP, if a permanent neighbour entry is outdated, or if a port of a bridge
-          does not forward.
-        - kube_nat_chains - the new option ``feature_gates`` has the feature gates
-          of kube-proxy that change its rules. By default they are detected, also
-          in audits of IPVS mode. Last-applied configurations have format 5.
-        - node_agent - ``state=forgotten`` deletes the last-applied configurations
+        - Molecule (scenario for users) - each run writes ``nodenet-junit.xml`` to
+          the scenario's directory, also if it fails.
+        - Molecule - the playbook ``molecule_init`` also writes ``requirements.yml``
+          and a CI file if ``nodenet_ci`` is ``github`` or ``gitlab``. Molecule then
+          tests each pull request, and a protected job publishes the plan. See ``docs/ci.md``.
+        - Roles (node_agent) - ``state=forgotten`` deletes the last-applied configurations
           of the modules in the new option ``modules``.
-        - persistence role - it is one task, with one call to a node on which nothing
-          changes.
-        - persistence role - systemd ends a restore or a check after ``persistence_timeout``,
+        - Roles (persistence role) - it is one task, with one call to a node on which
+          nothing changes.
+        - Roles (persistence role) - systemd ends a restore or a check after ``persistence_timeout``,
           600 seconds by default.
-        - playbooks - the progress names the nodes that a task waits for.
-        - prerequisites role - it is one task, with one call to a node that needs
-          no package. It warns if another file overrides one of its sysctls at boot.
-        - roles - they have the tag ``nodenet``, and the tag of their name.
-        - verify - findings of a node with the same deciding rule, sysctl, route or
-          link are shown as one.
-        - verify - the page and the Markdown report explain their codes. The manual
-          has a heading for each code.
-        - verify - the warning ``host-policy`` reports a policy for a host endpoint
-          that cuts the node's pods off.
-        - verify, explain - ``felix-unhealthy`` names the policy or rule that blocks
-          Felix's health port on localhost.
-        - verify, explain - a denial names Calico's tier, the host endpoint, and ``preDNAT``,
-          ``doNotTrack`` or ``applyOnForward``. ``explain`` prints the destination
-          and port that the policy saw, and where a rule can allow the connection.
-          The comments of kube-router 2.11 are read.
-        - verify, explain - add the warnings ``client-address-lost``, ``not-announced``
-          and ``conntrack-timeout``.
-        - verify, explain - find more UDP flows to a host port that lead to a deleted
-          pod, and print the command that deletes them.
-        - verify, explain - listeners are read from ``/proc`` if the kernel lacks
-          socket diagnostics.
+        - Roles (prerequisites role) - it is one task, with one call to a node that
+          needs no package. It warns if another file overrides one of its sysctls
+          at boot.
+        - Roles - they have the tag ``nodenet``, and the tag of their name.
       release_summary: '``explain`` and ``verify`` follow real packets to the place
         where they are lost, and a predicted Yes needs evidence for each step. The
         diagnosis of the pod network covers BGP and WireGuard, and shows one finding
@@ -908,3 +949,133 @@ releases:
         name: prepare_node
         namespace: ''
     release_date: '2026-12-28'
+  0.4.0:
+    changes:
+      breaking_changes:
+        - Change windows (apply) - refuses to run if a file in ``group_vars`` or ``host_vars``
+          of the working directory would have protected the window, but was not loaded.
+          Move the file beside the inventory.
+        - Input - a kubeconfig whose server has no TLS is used without its user. Use
+          ``https://``, or set ``host`` to the ``http://`` URL together with ``api_key``.
+          With ``api_key`` or ``password``, a server without a scheme now means ``https://``.
+        - Input - an expired OIDC token is renewed only in a kubeconfig file that
+          can be written, and only at an issuer with ``https://``. Pass the path of
+          the kubeconfig instead of its content.
+        - Molecule - CI files that ``molecule_init`` has written are not updated.
+          Move yours away, run the playbook again, and make the settings in the section
+          "Protect the plan" of ``docs/ci.md``.
+        - Roles - a misspelled variable that protects a window, such as ``nodenet_strictt``,
+          stops a run before it writes. With ``nodenet_strict``, any misspelled variable
+          does. Correct or rename the variable.
+      bugfixes:
+        - Change windows (apply) - ``nodenet_serial`` in the inventory was shown in
+          the plan, but ignored. It now sets the batches.
+        - Change windows (apply) - with the default limits, a node that hangs no longer
+          makes the healthy nodes of its batch roll back.
+        - Change windows (plan) - if several modules change a node, the effects are
+          those of all of them together.
+        - Change windows - a relative path in ``node_cluster``, ``kube_nat_cluster``
+          or ``calico_nat_cluster`` was searched in the collection, where ``cluster.yml``
+          is the cluster of the demo. It is now searched in the working directory.
+        - Change windows - a rollback no longer fails because another program inserts
+          a rule, and no longer moves jumps above such a rule.
+        - Change windows - in nftables mode, a rollback and an undo delete the chains
+          that the run has added.
+        - General (playbooks) - time limits, progress, reports and the clean-up of
+          pods also work if another playbook precedes ours on the command line.
+        - Input - as in kubectl, a client certificate or a password wins over a credential
+          plugin, and ``tls-server-name`` can end with a dot.
+        - Input - with ``auth-provider`` ``oidc``, renewed tokens are saved in the
+          kubeconfig, so kubectl stays logged in. A client without ``client-secret``
+          works.
+        - Modules (Calico) - if the list with the last entry of a node is deleted,
+          the message says to set it to ``[]``.
+        - Modules (busy nodes) - a step that fails because the node has changed is
+          repeated, within one limit of 60 seconds.
+        - Modules (busy nodes) - a write through a private copy carries over only
+          what its input asks for. It no longer deletes another program's element
+          that has expired in the copy, and no longer fails because clients of session
+          affinity expire.
+        - Modules (busy nodes) - on nftables, a pool can be replaced by pools that
+          overlap it.
+        - Modules (busy nodes) - reads and rollbacks succeed while another program
+          destroys its ipsets.
+        - Modules (busy nodes) - tables with an MSS clamp, ``iif``, ``oif``, a flowtable
+          or a chain on a device can be copied.
+        - 'Modules (floating_ip, service_loop_block, calico_masq) - a task with ``exclusive:
+          false`` no longer brings back entries that Felix has deleted. It names them
+          in a warning. An empty chain that still has its jump, or an empty set, is
+          no flush.'
+        - Modules (floating_ip, service_loop_block, calico_masq) - entries that the
+          rules do not show now follow each confirmation and rollback, and the node
+          agent. Rollback snapshots have format 4 for that.
+        - Modules - Calico's jump in POSTROUTING is written and restored while another
+          program deletes its own rules in that chain.
+        - Modules - a node port that is removed is described as a port that closes.
+          An effect that depends on the order of two tables says so.
+        - Modules - another source address, as with ``nat_outgoing_address``, has
+          the effect ``masqueraded``, and the text names both addresses. Check mode
+          warns if the node does not have the new one.
+        - Modules - blocking a range of Services is one effect on its unused addresses
+          and ports. It no longer names cluster IPs that keep working.
+        - Molecule (molecule_init) - on GitLab, the job molecule uses the project's
+          kind of pipeline, and no longer starts a second one.
+        - Molecule - ``molecule_init`` accepts a ``requirements.yml`` that installs
+          the collection from git.
+      minor_changes:
+        - Change windows (plan) - a plan begins with one line for each change across
+          all nodes. Losses of working traffic come first, and only they are red.
+          ``plan.json`` has these lines in ``changes``, and the format version 4.
+        - Change windows (plan) - warns about a floating IP that two nodes or none
+          will have, or that nothing routes to its node, and about a new pool outside
+          the cluster CIDR of kube-proxy.
+        - Change windows (preview) - a preview needs no access to nodes or cluster.
+          It reads an archive of ``collect`` in ``nodenet_saves``, or only an export
+          and the variables with ``nodenet_access`` set to ``none``.
+        - Change windows (preview) - with ``nodenet_proposed`` and ``nodenet_proposed_deletions``,
+          the playbook ``plan`` previews manifests. It shows what kube-proxy and Felix
+          would change after ``kubectl apply`` or ``kubectl delete``. ``nodenet_refuse``
+          fails a preview, and ``apply`` refuses one.
+        - Change windows - if all hosts have the same ``node_cluster`` and there is
+          no other source, the playbooks make their snapshot from it. They warn if
+          another source replaces it.
+        - Change windows - warn about variables of the collection in ``group_vars``
+          and ``host_vars`` of the working directory that Ansible has not loaded.
+        - General - the manual has a tutorial that needs no cluster, a page of concepts,
+          and tables of the playbooks' variables. ``mkdocs serve`` in a checkout shows
+          it as a site with search.
+        - Modules - the new effect ``affinity`` means that clients begin or cease
+          to keep their endpoint. Each change in ``traffic`` says whether it is a
+          ``loss``.
+        - Molecule - with ``nodenet_proposed``, ``molecule_init`` adds a job for GitHub
+          or GitLab that previews the manifests of each pull request.
+        - Roles - lists of entries add up over groups and hosts. For example, ``calico_nat_floating_ip_mappings``
+          also gets the entries of ``calico_nat_floating_ip_mappings__web``. A contradiction
+          names both variables.
+        - Roles - mistakes in the prefix of a variable, such as ``nodnet_strict``,
+          are found, too.
+      release_summary: What works on a quiet node also works while other programs
+        change its rules.
+      security_fixes:
+        - Input - messages no longer quote a line of a saved file or an excerpt of
+          YAML, and hide values that look like keys or tokens.
+        - Input - the credentials of a kubeconfig are sent only over TLS, and no redirect
+          from ``https://`` to ``http://`` is followed. ``api_key`` and ``password``
+          are sent in clear only if ``host`` begins with ``http://``, and then with
+          a warning.
+        - Input - with ``auth-provider`` ``oidc``, the certificate of the issuer is
+          always verified.
+        - Molecule (molecule_init) - on GitHub, the job plan runs in the runner group
+          ``nodenet-cluster`` instead of on any self-hosted runner, which a pull request
+          could use, too. On GitLab, it needs a protected branch, and takes no artifacts
+          and no cache.
+    fragments:
+      - 0.4.0.yml
+      - busy.yml
+      - configuration.yml
+      - entries.yml
+      - manual.yml
+      - plans.yml
+      - preview.yml
+      - secrets.yml
+    release_date: '2026-12-29'

@@ -1,4 +1,5 @@
 ---
+# The newest tested version is 2.22. docs/design-notes.md lists the private names that a newer one could remove.
 requires_ansible: ">=2.18.0"
 action_groups:
   nodenet:
@@ -17,8 +18,6 @@ plugin_routing:
     floating_ip:
       action_plugin: metal.nodenet.kube_nat_chains
     service_loop_block:
-      action_plugin: metal.nodenet.kube_nat_chains
-    nftables_readiness:
       action_plugin: metal.nodenet.kube_nat_chains
     connection_probe:
       action_plugin: metal.nodenet.packet_trace

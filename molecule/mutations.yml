@@ -230,16 +230,16 @@
 - what: A rollback does not restore the rules
   scenario: node
   file: plugins/module_utils/agent/commit_confirm/rollback.py
-  old: "*guard.ROLLING_BACK)\n    restored = carry_out(steps, log)"
+  old: "*guard.ROLLING_BACK)\n    restored = _restore(plan, log)"
   new: "*guard.ROLLING_BACK)\n    restored = []"
 - what: All nodes are in one batch
   scenario: fleet
   file: playbooks/apply.yml
-  old: "serial: \"{{ nodenet_serial | default([1, '20%', '100%']) }}\""
-  new: 'serial: "100%"'
+  old: "serial: >-\n    {{ nodenet_serial\n"
+  new: "serial: >-\n    {{ '100%'\n"
 - what: Nodes with the same changes do not share a line
   scenario: fleet
-  file: plugins/plugin_utils/report/fleet.py
+  file: plugins/plugin_utils/common/report/groups.py
   old: "return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()"
   new: "return str(id(modules))"
 - what: Changes of the cluster are ignored after the first update
@@ -263,87 +263,87 @@
   old: "{address_set(ranges)} drop"
   new: "{address_set(ranges)} return"
 - what: Foreign rules in a chain with a jump are deleted
-  tests: tests/integration/test_foreign.py
+  tests: tests/integration/write/test_foreign.py
   file: plugins/module_utils/netfilter/plan/jumps.py
   old: "return _STALE if target in ours else _FOREIGN"
   new: "return _STALE"
 - what: Foreign chains whose names begin with KUBE are removed
-  tests: tests/integration/test_foreign.py
+  tests: tests/integration/write/test_foreign.py
   file: plugins/module_utils/kube_proxy/iptables/ownership.py
   old: "return name.startswith(chain_names.SERVICE_PREFIXES) or name in fixed"
   new: 'return name.startswith("KUBE") or name in fixed'
 - what: A failed run undoes only its last step
-  tests: tests/integration/test_failure.py
+  tests: tests/integration/write/test_failure.py
   file: plugins/module_utils/reconcile/failure.py
   old: "in reversed(applied):"
   new: "in applied[-1:]:"
 - what: A failed run is not undone after a bug
-  tests: tests/integration/test_failure.py
+  tests: tests/integration/write/test_failure.py
   file: plugins/module_utils/reconcile/failure.py
   old: "except BaseException as error:"
   new: "except KeyboardInterrupt as error:"
 - what: An undo does not restore the sets
-  tests: tests/integration/test_calico_failure.py
+  tests: tests/integration/write/test_calico_failure.py
   file: plugins/module_utils/reconcile/iptables/apply.py
   old: "    _write_sets(state, sets, frozenset())\n"
   new: ""
 - what: A run does not notice that the kernel has other rules than planned
-  tests: tests/integration/test_failure.py
+  tests: tests/integration/write/test_failure.py
   file: plugins/module_utils/reconcile/iptables/apply.py
   old: "    if differing:\n"
   new: "    if False:\n"
 - what: A run writes beside a running kube-proxy
-  tests: tests/integration/test_failure.py
+  tests: tests/integration/write/test_failure.py
   file: plugins/module_utils/reconcile/reconcile.py
   old: "others = () if options.takeover else other_programs()"
   new: "others = ()"
 - what: Check mode writes
-  tests: tests/integration/test_states.py
+  tests: tests/integration/write/test_states.py
   file: plugins/module_utils/reconcile/reconcile.py
   old: "writes = changed and not options.check_mode"
   new: "writes = changed"
 - what: A module ignores the guard of another run
-  tests: tests/integration/test_guard.py
+  tests: tests/integration/change/test_guard.py
   file: plugins/module_utils/agent/commit_confirm/guard.py
   old: "if armed.run_id != run_id:"
   new: "if False:"
 - what: A rollback restores nothing
-  tests: tests/integration/test_guard.py
+  tests: tests/integration/change/test_guard.py
   file: plugins/module_utils/agent/commit_confirm/rollback.py
-  old: "*guard.ROLLING_BACK)\n    restored = carry_out(steps, log)"
+  old: "*guard.ROLLING_BACK)\n    restored = _restore(plan, log)"
   new: "*guard.ROLLING_BACK)\n    restored = []"
 - what: A confirmation discards the snapshot
-  tests: tests/integration/test_guard.py
+  tests: tests/integration/change/test_guard.py
   file: plugins/module_utils/agent/commit_confirm/confirm.py
   old: "state_dir.move(guard.SNAPSHOT, guard.PREVIOUS_SNAPSHOT)"
   new: "pass"
 - what: The playbook does not roll back after a failed probe
-  tests: tests/integration/test_fleet_apply.py
+  tests: tests/integration/change/test_fleet_apply.py
   file: playbooks/tasks/apply_node.yml
   old: "when: fleet_is_armed and not fleet_is_confirmed"
   new: "when: false"
 - what: The healer does not notice a flush
-  tests: tests/integration/test_heal.py
+  tests: tests/integration/write/test_heal.py
   file: plugins/module_utils/agent/healing/heal.py
   old: "if _is_damaged(state_dir, log):"
   new: "if False:"
 - what: Flows to a removed endpoint stay
-  tests: tests/integration/test_flows.py
+  tests: tests/integration/write/test_flows.py
   file: plugins/module_utils/kube_proxy/stale_flows.py
   old: "if keep or old:"
   new: "if False:"
 - what: A shared chain is edited with the handles of a table that has been replaced
-  tests: tests/integration/test_shared_table.py
+  tests: tests/integration/write/test_shared_table.py
   file: plugins/module_utils/reconcile/shared_table/apply.py
   old: "if _essence(plans, self._handles(parts)) != _essence(plans, handles):"
   new: "if False:"
 - what: The foreign rules of a shared chain are written again
-  tests: tests/integration/test_shared_table.py
+  tests: tests/integration/write/test_shared_table.py
   file: plugins/module_utils/netfilter/nftables/part_plan.py
   old: "kept = dict(zip(new, old))"
   new: "kept = {}"
 - what: A set or chain of a shared table is deleted although a foreign rule uses it
-  tests: tests/integration/test_shared_table.py
+  tests: tests/integration/write/test_shared_table.py
   file: plugins/module_utils/netfilter/nftables/part_target.py
   old: "self._users(stale, with_owned=True).items()"
   new: "()"

@@ -8,8 +8,9 @@
 #
 # Variables: those of plan.yml, and
 #
-#   nodenet_strict                  demand a plan, a probe and a guard; refuse hosts that are no Nodes, and dropped or
-#                                   rejected connections that the plan did not show (default false)
+#   nodenet_strict                  demand a plan, a probe and a guard; refuse hosts that are not Nodes, and dropped or
+#                                   rejected connections that the plan did not show; refuse any misspelled variable, and
+#                                   not only those that protect the window (default false)
 #   nodenet_plan                    path of a plan.json. If anything has changed since this plan, the run fails before
 #                                   it changes a node. Without it, apply writes whatever the cluster requires
 #   nodenet_current_endpoints       read the endpoints again before each batch. They may differ from those of the plan,
@@ -19,13 +20,15 @@
 #   nodenet_refuse                  effects on connections that this run must not have, such as [dropped,
 #                                   unmasqueraded]. A node with such changes keeps its old rules. See the option refuse
 #                                   of metal.nodenet.kube_nat_chains. It adds to node_refuse and kube_nat_refuse
-#   nodenet_serial                  sizes of the batches (default [1, "20%", "100%"])
+#   nodenet_serial                  sizes of the batches (default [1, "20%", "100%"]). In the inventory, the value of
+#                                   the first host counts. The other playbooks read it only from an extra variable (-e)
 #   nodenet_commit_confirm          use a guard (default true). Without it, a node keeps its new rules even if a probe
 #                                   fails, and rollback.yml cannot undo the run
 #   nodenet_commit_confirm_timeout  seconds until an unconfirmed node rolls back (default 120)
 #   nodenet_node_timeout            as in plan.yml, but the default is at least twice nodenet_commit_confirm_timeout.
-#                                   A batch waits for a node that hangs, so with the default, the guards of all its
-#                                   nodes roll back. With a limit well below the guard's, the others are confirmed
+#                                   Without this variable, a node that hangs fails in time for the others of its batch
+#                                   to be confirmed. If you set it, keep it well below the guard's timeout, or a node
+#                                   that hangs makes its whole batch roll back
 #   nodenet_probes                  checks that must succeed before a node is confirmed. Each has a name, optionally
 #                                   from: controller (default node), and one of
 #                                     command: [argv]
@@ -88,7 +91,12 @@
   gather_facts: false
   become: true
   max_fail_percentage: 0
-  serial: "{{ nodenet_serial | default([1, '20%', '100%']) }}"
+  # The keywords of a play do not see the variables of the inventory.
+  serial: >-
+    {{ nodenet_serial
+       | default(hostvars[query('ansible.builtin.inventory_hostnames', fleet_hosts) | first | default('')]
+                 ['nodenet_serial'])
+       | default([1, '20%', '100%']) }}
   vars_files:
     - vars/hosts.yml
     - vars/fleet.yml

@@ -44,7 +44,7 @@
     - name: Write the archive
       metal.nodenet.collect_archive:
         snapshot: "{{ fleet_snapshot }}"
-        cluster: "{{ fleet_source }}"
+        cluster: "{{ fleet_source or {'file': fleet_snapshot.of_node_cluster | default([])} }}"
         hosts: "{{ ansible_play_hosts_all }}"
         dest: "{{ nodenet_archive | default(fleet_dir ~ '/collected.tar.gz') | expanduser | realpath }}"
       run_once: true

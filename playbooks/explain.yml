@@ -47,7 +47,7 @@
         watch: "{{ nodenet_watch | default(omit) }}"
         max_nodes: "{{ nodenet_max_nodes | default(omit) }}"
         saves: "{{ nodenet_saves | expanduser | realpath if nodenet_saves | default('') else omit }}"
-        cluster: "{{ fleet_source or {'file': node_cluster | default(none)} }}"
+        cluster: "{{ fleet_source }}"
         dest: "{{ fleet_dir }}"
       register: fleet_question
 

@@ -5,6 +5,8 @@
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.plan
 #
+# Ansible loads only the group_vars and host_vars beside the inventory for this playbook, not those beside site.yml.
+#
 # Variables: those of the role metal.nodenet.node, and
 #
 #   nodenet_hosts                     hosts to plan (default all). In every playbook, it is an error if a part of the
@@ -13,16 +15,22 @@
 #                                     a workflow of AWX, otherwise false)
 #   nodenet_node_timeout              in every playbook, the seconds after which a node that has not finished one
 #                                     command or file transfer has failed (default 240, and 1 more for each 50
-#                                     services; 1800 to install packages). See docs/audit.md
+#                                     services; 1800 to install packages). See docs/limits.md
 #   nodenet_cluster_file              path of a file on the controller with the cluster's objects (JSON or YAML, also
 #                                     with gzip), of a directory with such files, or several paths with commas between
 #                                     them
 #   nodenet_cluster_api               read the objects from the Kubernetes API instead. Options such as kubeconfig and
 #                                     context
 #   nodenet_cluster_objects           use this list of objects instead. Without these three variables, the source is
-#                                     that of the inventory plugin metal.nodenet.cluster
+#                                     that of the inventory plugin metal.nodenet.cluster, or else node_cluster
 #   nodenet_current_endpoints         list endpoints that have moved in a line of their own, and make a plan that stays
 #                                     valid when more of them move (default false)
+#   nodenet_proposed                  make a preview: show what these manifests would change once they are applied.
+#                                     Files or directories on the controller. See docs/preview.md
+#   nodenet_proposed_deletions        the same for manifests that would be deleted
+#   nodenet_refuse                    a preview fails if it has one of these effects, such as rejected
+#   nodenet_saves                     a preview reads the nodes from this archive of collect.yml, and not over SSH
+#   nodenet_access                    with none, a preview reads no node. It uses the objects and the variables alone
 #   nodenet_select                    use only some objects: a dictionary with a JMESPath expression for each kind
 #   nodenet_allow_empty               accept a cluster without services (default false)
 #   nodenet_max_service_loss_percent  fail if more than this percentage of the services has disappeared since the last
@@ -43,6 +51,9 @@
     - vars/fleet.yml
   vars:
     fleet_dest: "{{ fleet_dir }}"
+    fleet_previews: true
+    fleet_ignore_plan: >-
+      {{ nodenet_proposed | default('') is truthy or nodenet_proposed_deletions | default('') is truthy }}
   tasks:
     - name: Read the cluster
       ansible.builtin.import_tasks: tasks/read_cluster.yml
@@ -52,6 +63,7 @@
         - name: Determine the changes
           nodenet_plan_node:
             cluster: "{{ fleet_snapshot.path | default('') }}"
+            preview: "{{ fleet_snapshot.preview | default('') }}"
             results_dir: "{{ nodenet_results_dir }}"
             current_endpoints: "{{ nodenet_current_endpoints | default(false) | bool }}"
       rescue:

@@ -7,8 +7,8 @@
 #
 # Variables: nodenet_hosts and nodenet_dir as in plan.yml; node_state_dir of the nodes; and
 #
-#   nodenet_rollback_run  newest (default): the newest run on any of the nodes. All nodes must be reachable
-#                         the id of a run, as apply.yml and this playbook print it: that run
+#   nodenet_rollback_run  newest (default): the newest run on any of the nodes. All nodes must be reachable.
+#                         The id of a run, as apply.yml and this playbook print it: that run.
 #                         last_per_node: the last change of each node, even if these are different runs
 - name: Roll back
   hosts: "{{ fleet_hosts }}"
@@ -25,6 +25,7 @@
 
     - name: Start the run
       nodenet_start:
+        rolls_back: true
       run_once: true
 
     - name: Read the runs of the node

@@ -15,20 +15,21 @@
 #   nodenet_hosts          the hosts to audit (default: all nodes of the inventory)
 #   nodenet_dir            directory on the controller for the reports (default: .nodenet next to the inventory)
 #   nodenet_access         how to reach the nodes: inventory (default) uses its connection, such as SSH. pod creates
-#                          a privileged pod on each node, also with --check, and deletes it. See docs/audit.md
+#                          a privileged pod on each node, also with --check, and deletes it. See docs/without-ssh.md
 #   nodenet_pod_image      the image of these pods (default docker.io/library/python:3.13-slim)
 #   nodenet_pod_namespace  their namespace (default kube-system)
 #   nodenet_pod_deadline   seconds after which the cluster deletes them (default 900, and 5 more for each host)
 #   nodenet_node_timeout   seconds after which a node that does not answer has failed (default 240, and 1 more for
-#                          each 50 services). See docs/audit.md
-#   node_name              the name of a host in the cluster (default: its host name in lower case)
+#                          each 50 services). See docs/limits.md
+#   node_name              the name of a host in the cluster (default: its host name in lower case). If no Node has
+#                          that name, the host's name or address in the inventory selects the Node
 #   nodenet_fail_on        the verdicts that fail the playbook (default [broken, differs, failed])
-#   nodenet_ignore         findings to leave out: codes, or dictionaries with code and subject. See docs/findings.md
+#   nodenet_ignore         findings to leave out: codes, or dictionaries with code and subject. See docs/audit.md
 #   nodenet_recheck_delay  seconds that a node may need to apply a change of the cluster (default 10). Rules of a
 #                          service are right if they match a state that it had in this time. With 0, or with a file as
 #                          the source, nodes are compared with one state of the cluster
 #   nodenet_connect        whether pods also open real connections to a few other nodes, ask the cluster's DNS, and
-#                          try full-sized packets (default false). See docs/audit.md
+#                          try full-sized packets (default false). See docs/connections.md
 #   node_calico_nat        whether to compare Calico's rules. By default, they are compared if the cluster has Calico
 #   nodenet_saves          an archive of collect.yml, a support bundle, or a directory with files such as
 #                          node-1.iptables-save. The nodes are not accessed then. See docs/files.md

@@ -12,11 +12,11 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcom
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import check_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
-from ansible_collections.metal.nodenet.plugins.plugin_utils.host_notes import HostNotes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import TIMED_OUT
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.step import INPUT_ERRORS, Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.host_notes import HostNotes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import TIMED_OUT
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import INPUT_ERRORS, Step
 
 #: The outcome and the reason for each host that was compared. The reason is empty if the host is as planned.
 _COMPARED = HostNotes("compared")

@@ -12,9 +12,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.decision import check_node
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import NodeModules, failure_of, task_result
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import IGNORED_BY_FOLLOW
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import NEWER_PYTHON
-from ansible_collections.metal.nodenet.plugins.plugin_utils.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.python import NEWER_PYTHON
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 
 class ActionModule(Step):

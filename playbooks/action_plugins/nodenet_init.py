@@ -11,8 +11,10 @@ from typing import Any
 from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
-from ansible_collections.metal.nodenet.plugins.plugin_utils.repository import RepositoryError, find_additions
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import warn_about_unknown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.repository import find_additions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import job_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):
@@ -25,15 +27,18 @@ class ActionModule(ActionBase):
         super().run(tmp, task_vars)
         warn_about_unknown(task_vars or {})
         try:
-            additions = find_additions(Path(self._task.args["dest"]), self._task.args["ci"])
+            additions = find_additions(Path(self._task.args["dest"]), self._task.args["ci"],
+                                       job_variables(Variables.of_task(self, task_vars)))
             if not self._task.check_mode:
                 additions.write()
-        except (RepositoryError, OSError) as error:
+        except (ValueError, OSError) as error:
             raise AnsibleActionFail(str(error)) from None
         for name in additions.files:
             Display().display(f"new:  {name}")
         for name in additions.kept:
             Display().display(f"kept: {name}")
+        for text in additions.notes:
+            Display().display(text)
         for text in additions.to_do:
             Display().warning(text)
         return {"changed": bool(additions.files)}

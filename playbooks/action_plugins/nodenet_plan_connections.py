@@ -13,21 +13,20 @@ from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import NODE
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors import NetfilterError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items, no_garbage_collection
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.store import SurveyFiles
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.survey import Survey, not_measured
-from ansible_collections.metal.nodenet.plugins.plugin_utils.kubespray import kubespray_node_name
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError, read_host
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import stored_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items, no_garbage_collection
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.kubespray import kubespray_node_name
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import ReportError, read_host
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.store import SurveyFiles
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.survey import Survey, not_measured
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.objects import ClusterWorkloads
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.store import stored_objects
 
 
 class ActionModule(ActionBase):
     """Begin a survey, or evaluate its last round."""
 
-    TRANSFERS_FILES = False
     _requires_connection = False
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:

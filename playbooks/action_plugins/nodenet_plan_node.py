@@ -8,9 +8,10 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import Demands, NodeModules
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.pending import FINISHED
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import Recorder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.host import preview_host
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import FINISHED
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import OUTLOOK, Recorder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 
 class ActionModule(Step):
@@ -18,14 +19,21 @@ class ActionModule(Step):
 
     _requires_connection = True
     ARGUMENTS = {"cluster": {"type": "str", "default": ""}, "results_dir": {"type": "str", "required": True},
-                 "current_endpoints": {"type": "bool", "default": False}}
+                 "current_endpoints": {"type": "bool", "default": False},
+                 # The directory with the input of a preview.
+                 "preview": {"type": "str", "default": ""}}
 
-    def step(self, cluster: str, results_dir: str, current_endpoints: bool) -> dict[str, Any]:
+    def step(self, cluster: str, results_dir: str, current_endpoints: bool, preview: str) -> dict[str, Any]:
         """Return a task as skipped if a module has failed. The report shows the error."""
-        modules, has_failed = NodeModules(self, self.variables, cluster), False
+        if preview:
+            return {"skipped": not preview_host(self, self.variables, preview, results_dir)}
+        modules, results = NodeModules(self, self.variables, cluster), {}
         recorders = {name: Recorder(results_dir, self.host, name) for name in modules.names()}
         for name, result in modules.run(Demands(only_checks=True, refuse=None, review=current_endpoints)):
             recorders[name].write(result)
-            has_failed |= bool(result.get("failed"))
+            results[name] = result
+        has_failed = any(result.get("failed") for result in results.values())
+        if not has_failed and (outlook := modules.outlook(results)):
+            Recorder(results_dir, self.host, OUTLOOK).write(outlook)
         FINISHED.add(self.host)
         return {"skipped": has_failed}

@@ -10,9 +10,9 @@ from typing import Any
 
 from ansible.errors import AnsibleConnectionFailure
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import KINDS, ProbeCall, call_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.python import run_on_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 
 class ActionModule(Step):

@@ -8,13 +8,18 @@ from __future__ import annotations
 from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reading import save_snapshot
-from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import run_action
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import start_pods
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import wants_pod
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.pending import note_pending
-from ansible_collections.metal.nodenet.plugins.plugin_utils.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import preview_variable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import wants_pod
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
+    save_node_cluster,
+    save_snapshot,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.inner_action import run_action
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import note_pending
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unloaded_variables import check_unloaded
 
 
 class ActionModule(Step):
@@ -29,25 +34,39 @@ class ActionModule(Step):
         "snapshot": {"type": "dict", "required": True},
         "of_saves": {"type": "bool", "default": False},
         # Whether the playbook supports nodenet_connect.
-        "can_connect": {"type": "bool", "default": False}}
+        "can_connect": {"type": "bool", "default": False},
+        # Whether it supports nodenet_proposed.
+        "can_preview": {"type": "bool", "default": False}}
 
     def step(self, report: dict[str, Any], source_variable: str, snapshot: dict[str, Any],
-             of_saves: bool, can_connect: bool) -> dict[str, Any]:
-        """Return the snapshot; a result without a path if the hosts have their own input."""
+             of_saves: bool, can_connect: bool, can_preview: bool) -> dict[str, Any]:
+        """Return the snapshot; a result without a path if the hosts have their own input, and for a preview."""
         run_action(self, "plan_report", {**report, "begin": True}, self.variables.raw)
         note_pending(report, self.variables, can_connect)
-        has_pods = wants_pod(self.variables.get)
+        is_preview = can_preview and bool(preview_variable(self.variables))
+        has_pods = not is_preview and wants_pod(self.variables.get)
         self.variables.check_nested()
-        source, result = self.variables.get(source_variable), {}
+        check_unloaded(self.variables, self._loader)
+        source = self.variables.get(source_variable)
+        if is_preview:
+            from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.input import read_input
+
+            return {**read_input(self, self.variables, source), "changed": False}
         if of_saves:
             # A support bundle may lack objects. It must not become the state that the next apply is compared with.
             snapshot = {**snapshot, "dest": f"{snapshot['dest']}-of-saves", "allow_empty": True,
                         "max_service_loss_percent": 100}
         if source:
+            warn_if_replaced(self.variables, source)
             result = save_snapshot(self, self.variables, {**source, **snapshot})
+        else:
+            result = save_node_cluster(self, self.variables, snapshot)
+        if result:
             show(printable(f"{result['services']} services, sha256 {result['sha256']}: {result['path']}"))
         # Computing the variables of all hosts is slow. If the first host needs no pod, others get theirs one by one.
         if has_pods:
+            from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.connection import start_pods
+
             start_pods(self.variables)
         # A playbook with a report changes no node.
         return {**result, "changed": False}

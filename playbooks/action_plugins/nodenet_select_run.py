@@ -9,7 +9,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import outcomes, runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import rollback_command
-from ansible_collections.metal.nodenet.plugins.plugin_utils.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 
 class ActionModule(Step):

@@ -11,13 +11,19 @@ from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change import runs
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.commands import rollback_command
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import check_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.variables import refuse_preview
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reading import save_snapshot
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import wants_pod
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
-from ansible_collections.metal.nodenet.plugins.plugin_utils.step import INPUT_ERRORS, Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import wants_pod
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.node_cluster import warn_if_replaced
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reading import (
+    save_node_cluster,
+    save_snapshot,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.near_misses import OF_ROLLBACK
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import INPUT_ERRORS, Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_checks import check_variables
 
 
 class ActionModule(Step):
@@ -28,17 +34,23 @@ class ActionModule(Step):
         # The source of cluster_snapshot, and the directory for its files.
         "source": {"type": "raw"}, "dest": {"type": "str"},
         # The result of this task at the start of the run.
-        "run": {"type": "dict"}}
+        "run": {"type": "dict"},
+        "rolls_back": {"type": "bool", "default": False}}
 
-    def step(self, window: dict[str, Any] | None, source: Any, dest: str, run: dict[str, Any] | None) -> dict[str, Any]:
+    def step(self, window: dict[str, Any] | None, source: Any, dest: str, run: dict[str, Any] | None,
+             rolls_back: bool) -> dict[str, Any]:
         """Return all hosts if this is the first batch. For apply, also return the snapshot and ``run_id``."""
-        check_variables(self.variables, self._task)
+        if not run:
+            check_variables(self.variables, self._task, self._loader, is_window=window is not None,
+                            only=OF_ROLLBACK if rolls_back else None)
         batch, hosts = self.variables.get("ansible_play_batch"), self.variables.get("ansible_play_hosts_all")
         show(f"{compact_hosts(batch)}: {len(batch)} of {len(hosts)} nodes")
         result: dict[str, Any] = {"hosts": list(hosts) if hosts[0] in batch and not run else []}
         if window is None:
             return result
         try:
+            if not run:
+                refuse_preview(self.variables)
             # This refuses an invalid value.
             wants_pod(self.variables.get)
             snapshot = self._input(Window(window, bool(self._task.check_mode)), source, dest, run)
@@ -49,7 +61,7 @@ class ActionModule(Step):
     def _input(self, window: Window, source: Any, dest: str, run: dict[str, Any] | None) -> dict[str, Any]:
         if run and not window.has_current_endpoints:
             return run
-        snapshot = save_snapshot(self, self.variables, {**source, "dest": dest}) if source else {}
+        snapshot = self._snapshot(window, source, dest)
         problem = window.plan and window.plan.input_problem(snapshot)
         if problem:
             raise ValueError(problem)
@@ -64,3 +76,12 @@ class ActionModule(Step):
                  f"{window.guard_timeout} seconds after its change began. To undo the whole run:\n"
                  f"  {rollback_command(run_id)}")
         return {**snapshot, "run_id": run_id}
+
+    def _snapshot(self, window: Window, source: Any, dest: str) -> dict[str, Any]:
+        if source:
+            warn_if_replaced(self.variables, source)
+            return save_snapshot(self, self.variables, {**source, "dest": dest})
+        # The hosts of a plan can have different clusters, even if those of this run share one.
+        if window.plan and not window.plan.has_snapshot:
+            return {}
+        return save_node_cluster(self, self.variables, {"dest": dest})

@@ -15,28 +15,30 @@ from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.change.host_pattern import ignored_pattern
-from ansible_collections.metal.nodenet.plugins.plugin_utils.inner_action import run_action
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import TIMED_OUT
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.client import delete_pods
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_host
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import show
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import results_folder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.window import describe_window, host_values
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.window import describe_window, host_values
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import READS_THROUGH_PODS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.inner_action import run_action
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import TIMED_OUT
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import read_host
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import ignored_pattern
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
 
 
 class ActionModule(ActionBase):
     """Delete the pods of ``nodenet_access``, write the report, and pass it on to the playbook that uses it."""
 
-    TRANSFERS_FILES = False
     _requires_connection = False
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Return the report."""
         super().run(tmp, task_vars)
-        delete_pods()
         variables = Variables.of_task(self, task_vars)
+        if READS_THROUGH_PODS in variables.raw:
+            from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.client import delete_pods
+
+            delete_pods()
         variables.check_nested()
         problem = ignored_pattern(variables, self._task)
         if problem:
@@ -46,14 +48,15 @@ class ActionModule(ActionBase):
         survey, publishes, window = (arguments.pop(name) for name in ("survey", "publish", "window"))
         if survey:
             arguments["snapshot"] = {**arguments["snapshot"], "survey": survey}
-        if not boolean(arguments["audit"]) and not boolean(arguments["readiness"]):
+        is_preview = "preview" in arguments.get("snapshot", {})
+        if not boolean(arguments["audit"]) and not boolean(arguments["readiness"]) and not is_preview:
             arguments["window"] = describe_window(window, arguments["hosts"], host_values(variables))
         # A node can also hang after its result is recorded, as during real connections.
         results = results_folder(arguments.get("results_dir", ""))
         arguments["errors"] = {host: message for host, message in TIMED_OUT.all().items()
                                if not any(module.error for module in read_host(results / host))}
         report = run_action(self, "plan_report", arguments, variables.raw)
-        if "plan_json" in report:
+        if "plan_json" in report and not is_preview:
             show(printable(f"Review {report['html']}, then pass {report['plan_json']} to apply.yml as nodenet_plan"))
         if boolean(publishes):
             # This is the result of the module set_stats. merge_reports.yml reads it.

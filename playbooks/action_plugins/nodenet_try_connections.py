@@ -10,17 +10,15 @@ from typing import Any
 from ansible.errors import AnsibleError
 from ansible.plugins.action import ActionBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import one_line
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.store import SurveyFiles
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.python import run_on_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.connection import use_pod
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import error_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.python import run_on_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import error_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.store import SurveyFiles
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.connection import use_pod
 
 
 class ActionModule(ActionBase):
     """Run ``connection_probe`` if the host has a request. An error is a result, and the task does not fail."""
-
-    TRANSFERS_FILES = False
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Keep the response for the next task."""

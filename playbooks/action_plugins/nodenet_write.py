@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import time
 from typing import Any
 
 from ansible.errors import AnsibleError
@@ -16,8 +17,9 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules impor
     task_result,
 )
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.window import Window
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.diff import with_explained_diff
-from ansible_collections.metal.nodenet.plugins.plugin_utils.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.running_guards import note_guard
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.diff import with_explained_diff
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 
 
 class ActionModule(Step):
@@ -34,7 +36,7 @@ class ActionModule(Step):
         unshown = {}
         if settings.is_strict and settings.plan:
             unshown = {name: settings.plan.unshown_effects(self.host, name) for name in modules.names()}
-        armed = ""
+        armed, start = "", time.monotonic()
         if settings.has_guard:
             result = modules.guard({"state": "armed", "run_id": run_id, "timeout": settings.guard_timeout},
                                    {"timeout": "nodenet_commit_confirm_timeout"})
@@ -43,9 +45,12 @@ class ActionModule(Step):
             armed = run_id
         demands = Demands(only_checks=False, guard=armed, refuse=settings.refuse, unshown=unshown)
         try:
-            return {**self._write(modules, demands), "armed": armed}
+            result = self._write(modules, demands)
         except AnsibleError as error:
-            return {"failed": True, "msg": error.message, "armed": armed}
+            result = {"failed": True, "msg": error.message}
+        if armed and not result.get("failed") and not self._task.check_mode:
+            note_guard(self.host, start, float(settings.guard_timeout))
+        return {**result, "armed": armed}
 
     def _write(self, modules: NodeModules, demands: Demands) -> dict[str, Any]:
         results: dict[str, dict[str, Any]] = {}

@@ -17,10 +17,10 @@ from typing import Any
 import ansible.constants as C
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.time_limit import WAITING
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.output import flush, show
-from ansible_collections.metal.nodenet.plugins.plugin_utils.task_result import TaskResult
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import WAITING
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import flush, show
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import TaskResult
 
 DOCUMENTATION = r"""
 name: nodenet_console
@@ -110,7 +110,7 @@ class CallbackModule(CallbackBase):
         if self._done < self._total and not self._runs_once:
             parts.append(f"{self._done:,} of {self._total:,} nodes")
         if waiting := WAITING.all():
-            parts.append(f"waiting for {compact_hosts(sorted(waiting))}")
+            parts.append(f"waiting for {compact_hosts(sorted(set(waiting.values())))}")
         line = ", ".join(parts)
         if line and (line != self._shown or quiet >= _REPETITION):
             self._shown_at, self._shown = monotonic(), line

@@ -6,11 +6,11 @@
 from __future__ import annotations
 
 import atexit
+from collections.abc import Callable
 from typing import Any
 
 from ansible.plugins.callback import CallbackBase
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.client import delete_pods
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import (
     ACCESS,
     INVENTORY,
     NOT_THROUGH_PODS,
@@ -34,14 +34,18 @@ class CallbackModule(CallbackBase):
     CALLBACK_TYPE = "aggregate"
     CALLBACK_NAME = "nodenet_pods"
 
-    def __init__(self, *arguments: Any, **options: Any) -> None:
-        super().__init__(*arguments, **options)
-        # After Ctrl-C, Ansible calls no callback.
-        atexit.register(delete_pods)
+    #: Only a play that can use pods loads this function, which belongs to the diagnosis.
+    _delete_pods: Callable[[], None] | None = None
 
     def v2_playbook_on_play_start(self, play: Any) -> None:
         """Warn before a play of the collection fails to connect. The modules warn about the other hosts."""
-        if play.get_ds().get("hosts") != "{{ fleet_hosts }}" or READS_THROUGH_PODS in play.vars:
+        if play.get_ds().get("hosts") != "{{ fleet_hosts }}":
+            return
+        if READS_THROUGH_PODS in play.vars:
+            from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.client import delete_pods
+
+            # After Ctrl-C, Ansible calls no callback.
+            self._delete_pods = atexit.register(delete_pods)
             return
         manager = play.get_variable_manager()
         for host in manager._inventory.get_hosts(play.hosts)[:1]:
@@ -50,4 +54,5 @@ class CallbackModule(CallbackBase):
 
     def v2_playbook_on_stats(self, _stats: Any) -> None:
         """Delete the pods of a play that has failed."""
-        delete_pods()
+        if self._delete_pods:
+            self._delete_pods()

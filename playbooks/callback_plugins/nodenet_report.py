@@ -29,8 +29,8 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.outcomes impo
     Outcome,
     Outcomes,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report import output
-from ansible_collections.metal.nodenet.plugins.plugin_utils.task_result import TaskResult
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report import output
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import TaskResult
 
 DOCUMENTATION = r"""
 name: nodenet_report
@@ -117,7 +117,7 @@ class CallbackModule(CallbackBase):
             output.show_beside_pipe(guards)
         if self._snapshot is not None:
             # Runs that end normally need not import all reports in the process that Ansible forks for each task.
-            from ansible_collections.metal.nodenet.plugins.plugin_utils.report.write import write_interrupted_report
+            from ansible_collections.metal.nodenet.plugins.action.plan_report import write_interrupted_report
 
             snapshot, self._snapshot = self._snapshot, None
             try:

@@ -13,9 +13,12 @@ A node compiles each import, so each branch imports only what the module of that
 
 from __future__ import annotations
 
+import gc
+import json
 from typing import Any
 
 from ansible.module_utils.basic import AnsibleModule, _load_params
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible_collections.metal.nodenet.plugins.module_utils import _zip_import  # noqa: F401
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.module_exit import MODULE_OPTION, exit_with
 
@@ -30,10 +33,27 @@ def main() -> None:
     elif name == "node_agent":
         from ansible_collections.metal.nodenet.plugins.module_utils.commands import node_agent
         _run_command(node_agent.NodeAgentOptions, node_agent.run)
+    elif name == "outlook":
+        from ansible_collections.metal.nodenet.plugins.module_utils.commands.outlook import outlook
+        module = AnsibleModule({MODULE_OPTION: {"type": "str"}, "runs": {"type": "list", "elements": "dict"}},
+                               supports_check_mode=True)
+        runs = [_validated(run["module"], run["options"]) for run in module.params["runs"]]
+        exit_with(module, lambda: outlook(runs))
+    elif name == "preview":
+        _run_preview()
     else:
         from ansible_collections.metal.nodenet.plugins.module_utils.commands.run_module import run_module
         definition = _definition(name)
         run_module(_ansible_module(definition.options), definition)
+
+
+def _run_preview() -> None:
+    from ansible_collections.metal.nodenet.plugins.module_utils.commands import preview
+    module = AnsibleModule({MODULE_OPTION: {"type": "str"}, "request": {"type": "str"}},
+                           supports_check_mode=True, no_log=True)
+    # A run creates many small objects and no reference cycles, so garbage collection only costs time.
+    gc.disable()
+    exit_with(module, lambda: preview.preview_this_node(preview.PreviewRequest(*json.loads(module.params["request"]))))
 
 
 def _run_command(options: Any, run: Any) -> None:
@@ -47,6 +67,13 @@ def _ansible_module(options: Any) -> AnsibleModule:
     module = AnsibleModule(**arguments, supports_check_mode=True)
     del module.params[MODULE_OPTION]
     return module
+
+
+def _validated(name: str, options: dict[str, Any]) -> tuple[Any, dict[str, Any]]:
+    """Return the definition of a module, and its parameters. The module has accepted these options before."""
+    definition = _definition(name)
+    validator = ArgumentSpecValidator(definition.options.module_arguments()["argument_spec"])
+    return definition, validator.validate(options).validated_parameters
 
 
 def _definition(name: str) -> Any:

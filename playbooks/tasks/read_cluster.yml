@@ -20,6 +20,7 @@
       workloads: "{{ fleet_audit | default(false) }}"
     of_saves: "{{ fleet_of_saves | default(false) }}"
     can_connect: "{{ fleet_publishes | default(false) }}"
+    can_preview: "{{ fleet_previews | default(false) }}"
   run_once: true
   register: fleet_snapshot
 
@@ -28,4 +29,4 @@
   ansible.builtin.set_fact:
     node_cluster: "{{ fleet_snapshot.path }}"
   run_once: true
-  when: fleet_snapshot.path is defined
+  when: fleet_snapshot.path is defined and fleet_snapshot.of_node_cluster is not defined

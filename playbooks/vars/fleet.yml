@@ -17,8 +17,9 @@ fleet_source: >-
       'inventory_dir': inventory_dir | default(none)} | metal.nodenet.cluster_source }}
 fleet_input_plan: "{{ fleet_plan_file if fleet_by_plan and nodenet_planned_input | default(false) | bool else '' }}"
 fleet_own_input: >-
-  {{ fleet_snapshot.path is not defined and
-     node_cluster | default(kube_nat_cluster) | default(calico_nat_cluster) | default(kube_nat_services) is defined }}
+  {{ (fleet_snapshot.path is not defined or fleet_snapshot.of_node_cluster is defined) and
+     (node_cluster | default(kube_nat_cluster) | default(calico_nat_cluster) | default(kube_nat_services) is defined
+      or query('ansible.builtin.varnames', '^kube_nat_services__.') | length > 0) }}
 # Audits set fleet_ignore_plan, because nodenet_plan may be set in the inventory.
 fleet_by_plan: "{{ not fleet_ignore_plan | default(false) and nodenet_plan | default('') | length > 0 }}"
 # The modules save their results and errors for the report, below Ansible's temporary directory.

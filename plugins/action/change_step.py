@@ -8,9 +8,9 @@ from __future__ import annotations
 from typing import Any
 
 from ..modules.change_step import DOCUMENTATION
-from ..plugin_utils.arguments import documented_arguments
-from ..plugin_utils.change.host_pattern import check_variables
-from ..plugin_utils.step import Step
+from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.step import Step
+from ..plugin_utils.common.variable_checks import check_variables
 
 
 class ActionModule(Step):
@@ -22,5 +22,5 @@ class ActionModule(Step):
         """Warn about misspelled variables, and fail if the run has hosts that the user has left out."""
         if step != "check_variables":
             raise ValueError(f"step: {step!r} is not check_variables")
-        check_variables(self.variables, self._task)
+        check_variables(self.variables, self._task, self._loader)
         return {}

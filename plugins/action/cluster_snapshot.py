@@ -7,9 +7,9 @@ from __future__ import annotations
 
 import json
 from collections import Counter
-from typing import Any
+from functools import partial
+from typing import TYPE_CHECKING, Any
 
-import ansible.constants as C
 from ansible.errors import AnsibleActionFail
 from ansible.module_utils.common.validation import check_type_dict
 from ansible.plugins.action import ActionBase
@@ -26,22 +26,22 @@ from ..module_utils.cluster.reduce import has_calico
 from ..module_utils.felix.detect.sources import enables_floating_ips
 from ..module_utils.messages import short_repr
 from ..modules.cluster_snapshot import DOCUMENTATION
-from ..plugin_utils.arguments import documented_arguments
-from ..plugin_utils.audit.recorder import start_recorder
-from ..plugin_utils.cluster.api import read_api
-from ..plugin_utils.cluster.file import no_garbage_collection
-from ..plugin_utils.cluster.overlaps import find_overlaps, read_ranges
-from ..plugin_utils.cluster.pod_names import beside_snapshot, pod_names, write_pod_names
-from ..plugin_utils.cluster.reduce import compress, reduce_objects
-from ..plugin_utils.cluster.selection import select, title
-from ..plugin_utils.cluster.snapshot import Guards, SnapshotFolder
-from ..plugin_utils.cluster.sources import find_on_controller, load_cluster
-from ..plugin_utils.cluster.time_limit import TimeLimit
-from ..plugin_utils.files import file_errors
-from ..plugin_utils.unknown_variables import warn_about_unknown
-from ..plugin_utils.workloads.api import read_workloads
-from ..plugin_utils.workloads.fields import CALICO_RESOURCES, ROUTING_RESOURCES, WORKLOAD_RESOURCES
-from ..plugin_utils.workloads.store import store_workloads
+from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.cluster.api import read_api
+from ..plugin_utils.common.cluster.file import no_garbage_collection
+from ..plugin_utils.common.cluster.overlaps import find_overlaps, read_ranges
+from ..plugin_utils.common.cluster.pod_names import beside_snapshot, pod_names, write_pod_names
+from ..plugin_utils.common.cluster.reduce import compress, reduce_objects
+from ..plugin_utils.common.cluster.selection import select, title
+from ..plugin_utils.common.cluster.snapshot import Guards, SnapshotFolder
+from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
+from ..plugin_utils.common.cluster.time_limit import TimeLimit
+from ..plugin_utils.common.files import file_errors
+from ..plugin_utils.common.unknown_variables import warn_about_unknown
+
+if TYPE_CHECKING:
+    from ..plugin_utils.change.preview.input import PreviewInput
+    from ..plugin_utils.diagnose.audit.input import AuditInput
 
 _SOURCES = ("file", "objects", "api")
 
@@ -51,11 +51,11 @@ display = Display()
 class ActionModule(ActionBase):
     """Read a cluster, check it, and write a snapshot if all checks succeed."""
 
-    TRANSFERS_FILES = False
     _requires_connection = False
-    _supports_check_mode = True
     #: For all requests to the API, from the first one on.
     _limit: TimeLimit
+    #: The playbook plan sets this for a preview. It gets the objects, and no snapshot is written to ``dest``.
+    preview: PreviewInput | None = None
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Create a snapshot and return the module's result."""
@@ -89,18 +89,17 @@ class ActionModule(ActionBase):
         services = _services(selected)
         if not options["allow_empty"]:
             _check_kinds(source, items, services, guards)
+        if self.preview:
+            return {"changed": False, "source": source, "services": len(services), "calico": calico,
+                    **self.preview.store(items, read, options)}
         unselected, items = items, selected
-        overlaps = []
-        if options["overlaps"] != "ignore":
-            overlaps = find_overlaps(read_ranges(items, options["service_cidrs"], options["node_networks"]))
-        if overlaps and options["overlaps"] == "fail":
-            guards.refuse("; ".join(overlaps), "To continue anyway, set overlaps to warn or ignore")
+        overlaps = _check_overlaps(items, options, guards)
         lost = guards.lost_services(folder, services, max_loss)
         for message in (*(overlaps if options["overlaps"] == "warn" else ()), *guards.notes):
             display.warning(message)
-        notes: list[str] = []
-        if calico and self._reads_workloads(options):
-            items = [*items, *read_workloads(options["api"], ROUTING_RESOURCES, notes, self._limit)]
+        audit = self._audit_input(options, listings)
+        if audit and calico:
+            items = [*items, *audit.routing_objects()]
             read |= kinds_read(items)
         reduced = reduce_objects(items)
         snapshot = folder.write(compress(source, with_markers(reduced, read)))
@@ -108,44 +107,43 @@ class ActionModule(ActionBase):
             write_pod_names(beside_snapshot(snapshot.path), pod_names(items), snapshot.sha256)
         if not self._task.check_mode and not options["audit"]:
             folder.accept(services, snapshot.sha256)
-        with file_errors("record_changes"):
-            changes = start_recorder(C.DEFAULT_LOCAL_TMP, snapshot, options["api"], options["select"], listings) if (
-                options["record_changes"] and listings) else ""
-        workloads = self._store_workloads(options, unselected, items, notes) if options["workloads"] else ""
+        changes = audit.record_changes(snapshot) if audit else ""
+        workloads = audit.store_workloads(unselected, items) if audit else ""
         return {"changed": snapshot.is_new, "source": source, "path": snapshot.path, "sha256": snapshot.sha256,
                 "counts": dict(Counter(item["kind"] for item in reduced)), "services": len(services),
                 "lost_services": {"count": len(lost), "names": lost[:10]}, "overlaps": overlaps, "calico": calico,
                 "changes": changes, "notes": guards.notes, "workloads": workloads}
 
-    def _store_workloads(self, options: dict[str, Any], items: list[Any], selected: list[Any],
-                         notes: list[str]) -> str:
-        """Keep the selected Services, and all Pods, Namespaces and policies, for this run."""
-        objects = [*(item for item in items if item["kind"] != "Service"),
-                   *(item for item in selected if item["kind"] == "Service")]
-        if self._reads_workloads(options):
-            resources = {kind: resource for kind, resource in WORKLOAD_RESOURCES.items()
-                         if kind not in CALICO_RESOURCES or has_calico(items)}
-            objects = [*(item for item in objects if item["kind"] != "Pod"),
-                       *read_workloads(options["api"], resources, notes, self._limit)]
-        with file_errors("workloads"):
-            return store_workloads(C.DEFAULT_LOCAL_TMP, objects, notes)
+    def _audit_input(self, options: dict[str, Any], listings: dict[str, Listing]) -> AuditInput | None:
+        """Return what reads and stores the rest of an audit's input; None for a plan, which must not load that code."""
+        if not options["workloads"] and not options["record_changes"]:
+            return None
+        from ..plugin_utils.diagnose.audit.input import AuditInput
 
-    def _reads_workloads(self, options: dict[str, Any]) -> bool:
         api = options.get("api")
-        return options["workloads"] and api is not None and (not self._has_kinds or "Pod" in api["kinds"])
+        reads_pods = options["workloads"] and api is not None and (not self._has_kinds or "Pod" in api["kinds"])
+        return AuditInput(options, listings, self._limit if reads_pods else None)
 
     @property
     def _has_kinds(self) -> bool:
         """Whether the task lists the kinds to read from the API. It then gets only these."""
         return check_type_dict(self._task.args["api"]).get("kinds") is not None
 
+    def _needs_pods(self, options: dict[str, Any], items: list[Any]) -> bool:
+        if self.preview and self.preview.needs_pods:
+            return True
+        return not self._has_kinds and bool(options["floating_ips"] or enables_floating_ips(items))
+
     def _read(self, options: dict[str, Any], listings: dict[str, Listing]) -> tuple[str, list[Any]]:
         """Return the name of the source and its objects."""
+        if self.preview:
+            self.preview.read_manifests(options.get("api"))
         if options.get("api") is not None:
             self._limit = TimeLimit(options["api"])
             warnings: list[str] = []
-            found = read_api(**options["api"], warnings=warnings, listings=listings, limit=self._limit, needs_pods=(
-                lambda items: not self._has_kinds and (options["floating_ips"] or enables_floating_ips(items))))
+            found = read_api(**options["api"], warnings=warnings, listings=listings, limit=self._limit,
+                             needs_pods=partial(self._needs_pods, options),
+                             **(self.preview.api_arguments() if self.preview else {}))
             for message in warnings:
                 display.warning(message)
             return found
@@ -184,6 +182,16 @@ def _check_kinds(source: str, items: list[Any], services: list[str], guards: Gua
     elif not services:
         guards.refuse("select: no Service is left", "This snapshot would remove all services from the nodes. If you "
                                                     "want that, set allow_empty: true")
+
+
+def _check_overlaps(items: list[Any], options: dict[str, Any], guards: Guards) -> list[str]:
+    """Return the networks that overlap, unless the options refuse or ignore them."""
+    overlaps = []
+    if options["overlaps"] != "ignore":
+        overlaps = find_overlaps(read_ranges(items, options["service_cidrs"], options["node_networks"]))
+    if overlaps and options["overlaps"] == "fail":
+        guards.refuse("; ".join(overlaps), "To continue anyway, set overlaps to warn or ignore")
+    return overlaps
 
 
 def _services(items: list[Any]) -> list[str]:

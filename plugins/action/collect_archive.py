@@ -16,21 +16,20 @@ from ansible.utils.display import Display
 from ..module_utils.cluster.file import ClusterFileError
 from ..module_utils.cluster.kinds import kinds_read
 from ..modules.collect_archive import DOCUMENTATION
-from ..plugin_utils.arguments import documented_arguments
-from ..plugin_utils.bundles.collect import objects_to_collect, write_archive
-from ..plugin_utils.cluster.api import read_api
-from ..plugin_utils.cluster.file import load_items
-from ..plugin_utils.cluster.pod_names import beside_snapshot, read_pod_names
-from ..plugin_utils.cluster.sources import find_on_controller, load_cluster
-from ..plugin_utils.files import file_errors
-from ..plugin_utils.report.output import show
-from ..plugin_utils.workloads.store import stored_objects
+from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.cluster.api import read_api
+from ..plugin_utils.common.cluster.file import load_items
+from ..plugin_utils.common.cluster.pod_names import beside_snapshot, read_pod_names
+from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
+from ..plugin_utils.common.files import file_errors
+from ..plugin_utils.common.report.output import show
+from ..plugin_utils.diagnose.audit.collect import objects_to_collect, write_archive
+from ..plugin_utils.diagnose.workloads.store import stored_objects
 
 
 class ActionModule(ActionBase):
     """Write the cluster and the states that ``node_audit`` has kept to one archive."""
 
-    TRANSFERS_FILES = False
     _requires_connection = False
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
@@ -41,7 +40,8 @@ class ActionModule(ActionBase):
         snapshot, path = options["snapshot"], os.path.abspath(options["dest"])
         if not snapshot.get("path"):
             raise AnsibleActionFail("snapshot: it is not a result of cluster_snapshot. Set nodenet_cluster_file or "
-                                    "nodenet_cluster_api, or use the inventory plugin metal.nodenet.cluster")
+                                    "nodenet_cluster_api, or use the inventory plugin metal.nodenet.cluster, or set "
+                                    "the same node_cluster for all hosts")
         try:
             names = read_pod_names(beside_snapshot(snapshot["path"]), snapshot["sha256"])
             with file_errors("snapshot"):

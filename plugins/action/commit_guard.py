@@ -15,17 +15,16 @@ from ansible.plugins.action import ActionBase
 
 from ..plugin_utils.change.armed_guards import noting_guard
 from ..plugin_utils.change.connection import failing_if_lost, reconnect
-from ..plugin_utils.node.agent import execute_module, send_agent
-from ..plugin_utils.option_variables import rewrite_messages
-from ..plugin_utils.settings import Variables, task_options
-from ..plugin_utils.unknown_variables import warn_about_unknown
+from ..plugin_utils.common.node.agent import execute_module, send_agent
+from ..plugin_utils.common.option_variables import rewrite_messages
+from ..plugin_utils.common.settings import Variables, task_options
+from ..plugin_utils.common.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):
     """Send the node agent if the module installs it, and run the module."""
 
     TRANSFERS_FILES = True
-    _requires_connection = True
     #: See ``execute_module``. A task of the playbooks that runs several modules sets it.
     shares_payload = False
 

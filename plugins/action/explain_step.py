@@ -15,39 +15,40 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
-from ..module_utils.audit.drift import RUN_FAILED
 from ..module_utils.diagnosis.cause import Cause
 from ..module_utils.kube_proxy.arguments import ProxyParams
 from ..module_utils.messages import one_line, short_repr
 from ..module_utils.netfilter.errors import NetfilterError
 from ..module_utils.probes.model import TCP, UDP, ProbeRequest, ProbeResponse
+from ..module_utils.reconcile.drift import RUN_FAILED
 from ..modules import cluster_snapshot, explain_step
-from ..plugin_utils.arguments import documented_arguments
-from ..plugin_utils.bundles.contents import has_members
-from ..plugin_utils.change.host_pattern import ignored_pattern
-from ..plugin_utils.cluster.file import no_garbage_collection
-from ..plugin_utils.cluster.sources import find_on_controller, load_cluster
-from ..plugin_utils.explain.answer import answer_of, format_answer
-from ..plugin_utils.explain.api import read_objects
-from ..plugin_utils.explain.follow import Follower
-from ..plugin_utils.explain.names import Names, parse_names
-from ..plugin_utils.explain.nodes import proxy_params, state_request
-from ..plugin_utils.explain.page import render_answer
-from ..plugin_utils.explain.probes import Probes
-from ..plugin_utils.explain.progress import Progress
-from ..plugin_utils.explain.question import look_up
-from ..plugin_utils.files import write_private
-from ..plugin_utils.kubespray import kubespray_node_name
-from ..plugin_utils.node.audit_code import send_request
-from ..plugin_utils.node.python import run_on_node
-from ..plugin_utils.option_variables import replacing_options
-from ..plugin_utils.pod_access.client import delete_pods
-from ..plugin_utils.pod_access.connection import use_pod
-from ..plugin_utils.pod_access.variables import wants_pod
-from ..plugin_utils.report.output import print_report
-from ..plugin_utils.report.results import NODE_UNREACHABLE, error_of
-from ..plugin_utils.settings import KUBE_PROXY, Variables, audit_options
-from ..plugin_utils.vault import use_vault_passwords
+from ..plugin_utils.common.access import wants_pod
+from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.bundles.contents import has_members
+from ..plugin_utils.common.cluster.file import no_garbage_collection
+from ..plugin_utils.common.cluster.sources import find_on_controller, load_cluster
+from ..plugin_utils.common.files import write_private
+from ..plugin_utils.common.kubespray import kubespray_node_name
+from ..plugin_utils.common.node.python import run_on_node
+from ..plugin_utils.common.option_variables import replacing_options
+from ..plugin_utils.common.report.output import print_report
+from ..plugin_utils.common.report.results import NODE_UNREACHABLE, error_of
+from ..plugin_utils.common.selection.host_pattern import ignored_pattern
+from ..plugin_utils.common.settings import KUBE_PROXY, Variables, audit_options, cluster_paths
+from ..plugin_utils.common.unloaded_variables import check_unloaded
+from ..plugin_utils.common.vault import use_vault_passwords
+from ..plugin_utils.diagnose.audit.audit_code import send_request
+from ..plugin_utils.diagnose.explain.answer import answer_of, format_answer
+from ..plugin_utils.diagnose.explain.api import read_objects
+from ..plugin_utils.diagnose.explain.follow import Follower
+from ..plugin_utils.diagnose.explain.names import Names, parse_names
+from ..plugin_utils.diagnose.explain.nodes import proxy_params, state_request
+from ..plugin_utils.diagnose.explain.page import render_answer
+from ..plugin_utils.diagnose.explain.probes import Probes
+from ..plugin_utils.diagnose.explain.progress import Progress
+from ..plugin_utils.diagnose.explain.question import look_up
+from ..plugin_utils.diagnose.pod_access.client import delete_pods
+from ..plugin_utils.diagnose.pod_access.connection import use_pod
 
 _LONGEST_WATCH = 600
 _SOURCES = ("file", "objects", "api")
@@ -57,8 +58,6 @@ _VARIABLES = {option: f"nodenet_{option}" for option in ("frontend", "via", "con
 
 class ActionModule(ActionBase):
     """Start a question, read and trace a node for it, or give the answer."""
-
-    TRANSFERS_FILES = False
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Do the step and return the module's result."""
@@ -98,6 +97,7 @@ class ActionModule(ActionBase):
     def _start(self, options: dict[str, Any]) -> Progress:
         variables = Variables.of_task(self, self._variables)
         variables.check_nested()
+        check_unloaded(variables, self._loader)
         # This refuses a wrong value also if no node is read.
         wants_pod(variables.get)
         problem = ignored_pattern(variables, self._task)
@@ -127,6 +127,9 @@ class ActionModule(ActionBase):
     def _objects(self, names: Names, cluster: dict[str, Any]) -> tuple[list[Any], list[str]]:
         """Return the objects of the cluster, and notes about them."""
         given = {name: cluster[name] for name in _SOURCES if cluster.get(name) is not None}
+        variables = Variables.of_task(self, self._variables)
+        if not given and variables.is_defined("node_cluster") and variables.get("node_cluster"):
+            given = {"file": cluster_paths(variables.get("node_cluster"), variables)}
         if len(given) != 1:
             raise ValueError("set exactly one of nodenet_cluster_file, nodenet_cluster_objects and "
                              "nodenet_cluster_api, or use the inventory plugin metal.nodenet.cluster")
@@ -210,6 +213,6 @@ def _answer(progress: Progress) -> dict[str, Any]:
         page = os.path.join(progress.dest, "explain.html")
         write_private(page, render_answer(progress.follower.question, answer).encode())
         lines.append(f"Report:   {page}")
-    return {"answer": answer.word, "reachable": answer.reachable, "not_checked": list(answer.unchecked),
+    return {"answer": answer.word.value, "reachable": answer.reachable, "not_checked": list(answer.unchecked),
             "lines": lines, **print_report(lines),
             "findings": [{**finding.to_json(), "nodes": sorted(nodes)} for finding, nodes in answer.findings.items()]}

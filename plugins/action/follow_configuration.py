@@ -19,10 +19,10 @@ from ..module_utils.cluster.api_client import ApiError, without_credentials
 from ..module_utils.stored.format import StateError
 from ..module_utils.stored.formats import FOLLOW_OPTIONS
 from ..modules.follow_configuration import DOCUMENTATION
-from ..plugin_utils.arguments import documented_arguments
-from ..plugin_utils.cluster.rights import write_rights
-from ..plugin_utils.cluster.selection import IGNORED_BY_FOLLOW
-from ..plugin_utils.settings import Variables
+from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.cluster.rights import write_rights
+from ..plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
+from ..plugin_utils.common.settings import Variables
 
 #: File names on the node, by key of the filter api_access.
 _FILES = {"ca": "ca.crt", "token": "token", "certificate": "client.crt", "key": "client.key"}
@@ -37,9 +37,7 @@ display = Display()
 class ActionModule(ActionBase):
     """Check the options and credentials of the role follow, and return the configuration of a node."""
 
-    TRANSFERS_FILES = False
     _requires_connection = False
-    _supports_check_mode = True
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Return the module's result."""

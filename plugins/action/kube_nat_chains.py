@@ -17,17 +17,17 @@ from ansible.utils.display import Display
 from ..module_utils.cluster.file import ClusterFileError
 from ..module_utils.commands.module_exit import WARNINGS
 from ..module_utils.state_dir import CACHE, CACHE_SUFFIX
-from ..plugin_utils.cluster.host_nodes import node_candidates
-from ..plugin_utils.cluster.pod_names import name_endpoints
-from ..plugin_utils.cluster.reduce import ReducedFile, reduce_files
-from ..plugin_utils.cluster.sources import find_on_controller
-from ..plugin_utils.loop_items import replaced_items
-from ..plugin_utils.module_task import run_task
-from ..plugin_utils.node.agent import execute_module
-from ..plugin_utils.node.transfer import ensure_on_node, remote_state_dir
-from ..plugin_utils.option_variables import rewrite_messages
-from ..plugin_utils.pod_access.connection import use_pod
-from ..plugin_utils.settings import Options, Variables
+from ..plugin_utils.change.loop_items import replaced_items
+from ..plugin_utils.common.access import NOT_THROUGH_PODS, wants_pod
+from ..plugin_utils.common.cluster.host_nodes import node_candidates
+from ..plugin_utils.common.cluster.pod_names import name_endpoints
+from ..plugin_utils.common.cluster.reduce import ReducedFile, reduce_files
+from ..plugin_utils.common.cluster.sources import find_on_controller
+from ..plugin_utils.common.module_task import run_task
+from ..plugin_utils.common.node.agent import execute_module
+from ..plugin_utils.common.node.transfer import ensure_on_node, remote_state_dir
+from ..plugin_utils.common.option_variables import rewrite_messages
+from ..plugin_utils.common.settings import Options, Variables
 
 display = Display()
 
@@ -36,19 +36,25 @@ class ActionModule(ActionBase):
     """Send the objects of the cluster to the node, and run the module there."""
 
     TRANSFERS_FILES = True
-    _requires_connection = True
     #: See ``execute_module``. A task of the playbooks that runs several modules sets it.
     shares_payload = False
+    #: The arguments that the node has got.
+    sent_arguments: dict[str, Any]
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         variables = Variables.of_task(self, task_vars)
 
         def run_module(options: Options) -> dict[str, Any]:
-            use_pod(self, variables, task_vars)
+            self.choose_connection(variables, task_vars)
             return self.run_module(options, task_vars or {})
 
         return run_task(self._task, variables, run_module)
+
+    def choose_connection(self, variables: Variables, task_vars: dict[str, Any] | None) -> None:
+        """Keep the connection of the inventory, because no rules are written through a pod."""
+        if wants_pod(variables.get):
+            display.warning(NOT_THROUGH_PODS)
 
     def run_module(self, options: Options, variables: dict[str, Any]) -> dict[str, Any]:
         """Return the whole result of the module, with the names of the user's variables in its messages."""
@@ -63,6 +69,7 @@ class ActionModule(ActionBase):
                 is_own_host = not self._task.delegate_to and not arguments.get("saves")
                 arguments["node_candidates"] = node_candidates(source.path, arguments.get("node_name"),
                                                                Variables.of_task(self, variables), is_own_host)
+            self.sent_arguments = arguments
             result = execute_module(self, arguments, variables, self.shares_payload)
             if source and result.get("traffic"):
                 name_endpoints(result["traffic"], source.pod_names)
@@ -72,7 +79,7 @@ class ActionModule(ActionBase):
             if warnings:
                 result["warnings"] = [*(result.get("warnings") or ()), *warnings]
         except ClusterFileError as error:
-            raise AnsibleActionFail(name_variables(str(error))) from error
+            raise AnsibleActionFail(name_variables(str(error))) from None
         finally:
             self._remove_tmp_path(self._connection._shell.tmpdir)
         if "cluster_sha256" in arguments:

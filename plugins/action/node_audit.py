@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import os
 import time
+from collections.abc import Sequence
 from functools import partial
 from typing import Any
 
@@ -23,35 +24,36 @@ from ..module_utils.cluster.workloads import Workloads
 from ..module_utils.commands.arguments import ARGUMENTS
 from ..module_utils.commands.node_audit import AuditRequest, AuditResponse, audit_node, decompress, unpack
 from ..module_utils.diagnosis.cause import NOT_DIAGNOSED
-from ..module_utils.diagnosis.summary import NODE, SUMMARY
+from ..module_utils.diagnosis.summary import NODE
 from ..module_utils.finding import FAILED, worst_verdict
 from ..module_utils.messages import short_repr
 from ..module_utils.netfilter.errors import NetfilterError
-from ..module_utils.reconcile.result import RunResult
+from ..module_utils.reconcile.result import SUMMARY, RunResult
 from ..modules.node_audit import DOCUMENTATION
-from ..plugin_utils.arguments import documented_arguments
-from ..plugin_utils.audit.busy import audit_once, audit_with_changes
-from ..plugin_utils.audit.collected import Collected, read_collected, services_digest
-from ..plugin_utils.audit.labels import audit_with_labels
-from ..plugin_utils.audit.recent import read_recent
-from ..plugin_utils.bundles.collect import keep_node
-from ..plugin_utils.bundles.saves import find_node
-from ..plugin_utils.cluster.file import load_items, no_garbage_collection
-from ..plugin_utils.cluster.host_nodes import node_candidates
-from ..plugin_utils.cluster.pod_names import name_endpoints
-from ..plugin_utils.cluster.reduce import ReducedFile, reduce_files
-from ..plugin_utils.cluster.sources import find_on_controller
-from ..plugin_utils.files import once_per_run
-from ..plugin_utils.node.audit_code import send_request
-from ..plugin_utils.node.python import run_on_node
-from ..plugin_utils.option_variables import rewrite_messages
-from ..plugin_utils.pod_access.connection import use_pod
-from ..plugin_utils.report.pending import FINISHED
-from ..plugin_utils.report.results import SUSPICIOUS_INPUT, UNREACHABLE, Recorder, error_of, without_index
-from ..plugin_utils.settings import KUBE_PROXY, Variables, audit_options, audited_modules
-from ..plugin_utils.unknown_variables import warn_about_unknown
-from ..plugin_utils.vault import use_vault_passwords
-from ..plugin_utils.workloads.store import workloads_of_node
+from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.bundles.saves import find_node
+from ..plugin_utils.common.bundles.states import saved_state
+from ..plugin_utils.common.cluster.file import load_items, no_garbage_collection
+from ..plugin_utils.common.cluster.host_nodes import node_candidates
+from ..plugin_utils.common.cluster.pod_names import name_endpoints
+from ..plugin_utils.common.cluster.reduce import ReducedFile, reduce_files
+from ..plugin_utils.common.cluster.sources import find_on_controller
+from ..plugin_utils.common.files import once_per_run
+from ..plugin_utils.common.node.python import run_on_node
+from ..plugin_utils.common.option_variables import rewrite_messages
+from ..plugin_utils.common.report.pending import FINISHED
+from ..plugin_utils.common.report.results import SUSPICIOUS_INPUT, UNREACHABLE, Recorder, error_of, without_index
+from ..plugin_utils.common.settings import KUBE_PROXY, Variables, audit_options, audited_modules
+from ..plugin_utils.common.unknown_variables import warn_about_unknown
+from ..plugin_utils.common.vault import use_vault_passwords
+from ..plugin_utils.diagnose.audit.audit_code import send_request
+from ..plugin_utils.diagnose.audit.busy import audit_once, audit_with_changes
+from ..plugin_utils.diagnose.audit.collect import keep_node
+from ..plugin_utils.diagnose.audit.collected import Collected, read_collected, services_digest
+from ..plugin_utils.diagnose.audit.labels import audit_with_labels
+from ..plugin_utils.diagnose.audit.recent import read_recent
+from ..plugin_utils.diagnose.pod_access.connection import use_pod
+from ..plugin_utils.diagnose.workloads.store import workloads_of_node
 
 display = Display()
 # Ansible imports this file once, and runs it for each host.
@@ -60,9 +62,6 @@ _ARGUMENTS = documented_arguments(DOCUMENTATION)
 
 class ActionModule(ActionBase):
     """Check the options, audit the node, and take the changes of the cluster into account."""
-
-    TRANSFERS_FILES = False
-    _requires_connection = True
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
@@ -101,6 +100,15 @@ class ActionModule(ActionBase):
             arguments, {name: of_role.values for name, of_role in of_roles.items()} if given is None else given, host)
         by_default = given is None and self._variables.get("node_calico_nat") is None
         request = AuditRequest({}, {}, [name for name in options if by_default and name != KUBE_PROXY])
+        results = self._results(request, options, arguments, host)
+        for name, of_role in of_roles.items():
+            if results.get(name, {}).get("findings"):
+                results[name] = rewrite_messages(results[name], of_role.name_variables)
+        return _task_result(results, arguments["snapshot"].get("notes") or ())
+
+    def _results(self, request: AuditRequest, options: dict[str, dict[str, Any]], arguments: dict[str, Any],
+                 host: str) -> dict[str, dict[str, Any]]:
+        """Return the result of each module. Invalid options fail only their own module."""
         results: dict[str, dict[str, Any]] = {}
         sources = {}
         for name, values in options.items():
@@ -118,15 +126,7 @@ class ActionModule(ActionBase):
         for name, source in sources.items():
             if source and results[name].get("traffic"):
                 name_endpoints(results[name]["traffic"], source.pod_names)
-        if given is None:
-            results = {name: rewrite_messages(one, of_roles[name].name_variables) if one["findings"] else one
-                       for name, one in results.items()}
-        # Reports read the findings of the modules.
-        next(iter(results.values()))["findings"] += [SUSPICIOUS_INPUT.finding(note).to_json()
-                                                     for note in arguments["snapshot"].get("notes") or ()]
-        findings = {json.dumps(finding): finding for result in results.values() for finding in result["findings"]}
-        return {"changed": False, "verdict": worst_verdict({finding["severity"] for finding in findings.values()}),
-                "findings": list(findings.values()), "modules": json.loads(json.dumps(results))}
+        return results
 
     def _node_names(self, request: AuditRequest, host: str) -> list[str]:
         """Return what the cluster may call this host. Without the option, only the node knows its name."""
@@ -199,6 +199,14 @@ class ActionModule(ActionBase):
         return response
 
 
+def _task_result(results: dict[str, dict[str, Any]], notes: Sequence[str]) -> dict[str, Any]:
+    # Reports read the findings of the modules.
+    next(iter(results.values()))["findings"] += [SUSPICIOUS_INPUT.finding(note).to_json() for note in notes]
+    findings = {json.dumps(finding): finding for result in results.values() for finding in result["findings"]}
+    return {"changed": False, "verdict": worst_verdict({finding["severity"] for finding in findings.values()}),
+            "findings": list(findings.values()), "modules": json.loads(json.dumps(results))}
+
+
 def _note_other_node(result: dict[str, Any], request: AuditRequest, folder: str) -> None:
     """Add a note if the node has turned out to be another one than that whose pods it got."""
     node = result.get(SUMMARY, {}).get(NODE)
@@ -225,4 +233,4 @@ def _audit_saved(request: AuditRequest) -> dict[str, Any]:
         modules = {name: {**params, "saves": None} for name, params in request.modules.items()}
         audits = read_collected(file).audit(request._replace(modules=modules).comparisons())
         return {audited.module: audited.to_json() for audited in audits}
-    return audit_node(request, lambda path: saved[path].state())["modules"]
+    return audit_node(request, lambda path: saved_state(saved[path]))["modules"]

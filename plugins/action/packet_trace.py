@@ -9,7 +9,7 @@ from typing import Any
 
 from ansible.plugins.action.normal import ActionModule as NormalAction
 
-from ..plugin_utils.node.python import run_on_node
+from ..plugin_utils.common.node.python import run_on_node
 
 
 class ActionModule(NormalAction):

@@ -7,23 +7,22 @@ from __future__ import annotations
 
 from typing import Any
 
+from ansible.errors import AnsibleActionFail
 from ansible.plugins.action import ActionBase
 
 from ..module_utils.commands.persist_rules import NEEDS_AGENT, PersistOptions
 from ..plugin_utils.change.connection import failing_if_lost
-from ..plugin_utils.node.agent import send_agent
-from ..plugin_utils.node.agent_archive import agent_archive
-from ..plugin_utils.node.python import NEWER_PYTHON, run_on_node
-from ..plugin_utils.node.role_task import checked_arguments, shown_result
-from ..plugin_utils.option_variables import replacing_options, rewrite_messages
-from ..plugin_utils.settings import Variables
-from ..plugin_utils.unknown_variables import warn_about_unknown
+from ..plugin_utils.common.node.agent import send_agent
+from ..plugin_utils.common.node.agent_archive import agent_archive
+from ..plugin_utils.common.node.python import NEWER_PYTHON, run_on_node
+from ..plugin_utils.common.node.role_task import checked_arguments, shown_result
+from ..plugin_utils.common.option_variables import replacing_options, rewrite_messages
+from ..plugin_utils.common.settings import Variables, unstored_modules
+from ..plugin_utils.common.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):
     """Run the module. If it asks for the agent, send that and run it again."""
-
-    _requires_connection = True
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
@@ -38,6 +37,11 @@ class ActionModule(ActionBase):
         # The role node passes node_state_dir. As for its modules, only an extra variable has precedence over that.
         if "persistence_state_dir" in settings.extra and arguments["state"] in ("present", "absent"):
             arguments["state_dir"] = settings.get("persistence_state_dir")
+        if settings.get("nodenet_node_options"):
+            try:
+                arguments["modules"] = unstored_modules(settings)
+            except ValueError as error:
+                raise AnsibleActionFail(str(error)) from None
         if arguments["state"] == "present" and not arguments["only_units"]:
             arguments["agent_sha256"] = agent_archive()[1]
         try:

@@ -5,18 +5,30 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from pathlib import Path
 from typing import Any
 
+from ansible.errors import AnsibleActionFail
+from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 from ansible.plugins.action import ActionBase
 
-from ..plugin_utils.report.results import results_folder
-from ..plugin_utils.report.write import ARGUMENTS, write_report
+from ..module_utils.stored.format import StateError
+from ..modules.plan_report import DOCUMENTATION
+from ..plugin_utils.change.report.write import report_plan
+from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.report.groups import ReportError
+from ..plugin_utils.common.report.pending import FINISHED, read_pending
+from ..plugin_utils.common.report.results import results_folder
+from ..plugin_utils.common.report.write import begin_report
+
+ARGUMENTS = documented_arguments(DOCUMENTATION)
+_INTERRUPTED = "the playbook was interrupted before this node was finished"
 
 
 class ActionModule(ActionBase):
     """Print the changes on all hosts as a table, and write them to files."""
 
-    TRANSFERS_FILES = False
     _requires_connection = False
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
@@ -33,3 +45,31 @@ class ActionModule(ActionBase):
             if host in variables and not (results / host / "node_audit.json").exists():
                 errors.setdefault(host, str(variables[host].get(arguments["error_variable"], "")))
         return write_report({**arguments, "errors": errors}, variables)
+
+
+def write_report(arguments: Mapping[str, Any], variables: Mapping[str, Any],
+                 lacks_connections: bool = False) -> dict[str, Any]:
+    """Write and print a report, and return the module's result. Raises ``AnsibleActionFail``."""
+    dest = Path(arguments["dest"]) if arguments["dest"] else None
+    try:
+        if arguments["begin"] and dest:
+            return begin_report(arguments, dest)
+        if arguments["merge"] is None and not arguments["readiness"] and not arguments["audit"]:
+            return report_plan(arguments, dest, variables)
+        # A plan does not load the diagnosis.
+        from ..plugin_utils.diagnose.report.write import report_audit
+
+        return report_audit(arguments, dest, lacks_connections)
+    except (ReportError, StateError, OSError) as error:
+        raise AnsibleActionFail(f"plan_report: {error}") from error
+
+
+def write_interrupted_report(snapshot: Mapping[str, Any]) -> dict[str, Any]:
+    """Write the report that the running playbook has begun. Hosts that are not finished have failed in it."""
+    pending, connects = read_pending()
+    checked = ArgumentSpecValidator(ARGUMENTS).validate(pending)
+    if checked.error_messages:
+        raise AnsibleActionFail("; ".join(checked.error_messages))
+    finished = FINISHED.all()
+    errors = {host: _INTERRUPTED for host in pending["hosts"] if host not in finished}
+    return write_report({**checked.validated_parameters, "errors": errors, "snapshot": snapshot}, {}, connects)

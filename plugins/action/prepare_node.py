@@ -14,24 +14,28 @@ from ansible.plugins.action import ActionBase
 from ..filter.route_localnet import route_localnet
 from ..module_utils.commands.prepare_node import MISSING, PrepareOptions
 from ..module_utils.system.localnet import AFTER_RULES
-from ..plugin_utils.node.packages import package_names
-from ..plugin_utils.node.python import NEWER_PYTHON, run_on_node, with_interpreter
-from ..plugin_utils.node.role_task import checked_arguments, shown_result
-from ..plugin_utils.node.time_limit import PACKAGE_ACTION, keeping_limit
-from ..plugin_utils.templating import evaluate
-from ..plugin_utils.unknown_variables import warn_about_unknown
+from ..plugin_utils.common.near_misses import refuse_near_misses
+from ..plugin_utils.common.node.packages import package_names
+from ..plugin_utils.common.node.python import NEWER_PYTHON, run_on_node, with_interpreter
+from ..plugin_utils.common.node.role_task import checked_arguments, shown_result
+from ..plugin_utils.common.node.time_limit import PACKAGE_ACTION, keeping_limit
+from ..plugin_utils.common.settings import Variables
+from ..plugin_utils.common.templating import evaluate
+from ..plugin_utils.common.unknown_variables import warn_about_unknown
 
 
 class ActionModule(ActionBase):
     """Run the module. If it asks for packages, install them and run it again."""
-
-    _requires_connection = True
 
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Run the task on one host and return the module's result."""
         variables = task_vars or {}
         super().run(None, variables)
         warn_about_unknown(variables)
+        try:
+            refuse_near_misses(Variables.of_task(self, variables))
+        except ValueError as error:
+            raise AnsibleActionFail(str(error)) from None
         arguments = checked_arguments(self._task.args, PrepareOptions.argument_spec(), "prerequisites_")
         if arguments["route_localnet"] == "auto" and not route_localnet(
                 arguments["layout"], arguments.get("nodeport_addresses", ()), arguments["localhost_nodeports"]):

@@ -59,13 +59,8 @@ options:
         M(metal.nodenet.service_loop_block) and M(metal.nodenet.calico_host_ips) create nothing.
       - If the module has rules in the other one of iptables and nftables, it first writes the new rules and then
         removes the old ones. O(state=absent) removes its rules from both.
-      - Detected by default. V(bpf) follows from C(bpfEnabled). If Felix is running, its setting C(nftablesMode)
-        decides between the others, or else the place of its rules. If it is not running, the node keeps the dataplane
-        of the module's rules, of the last-applied configuration or of other rules of Calico. Only C(nftablesMode) with
-        the value C(Enabled) or C(Disabled) moves it, unless a stopped Felix has left its rules in the old
-        dataplane.
-      - A node without any rules of Calico gets V(nftables) if Calico is known to be 3.32 or later, C(nftablesMode) is
-        C(Auto) or not set, and kube-proxy is in nftables mode.
+      - Detected by default, from Felix's settings C(bpfEnabled) and C(nftablesMode) and from the rules on the node.
+        C(docs/detection.md) has the order of these sources.
     type: str
     choices: [iptables, nftables, bpf]
   kube_proxy_mode:

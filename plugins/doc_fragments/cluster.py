@@ -14,9 +14,12 @@ options:
   cluster:
     description:
       - Paths of files with the cluster's Kubernetes objects. A single file is usually enough. This is the output of
-        C(kubectl get nodes,services,endpointslices -A -o json) or a snapshot of M(metal.nodenet.cluster_snapshot). It
-        can be JSON or YAML, and can be compressed with gzip. A file on the controller can be encrypted with Ansible
-        Vault.
+        C(kubectl get KINDS -A -o json) or a snapshot of M(metal.nodenet.cluster_snapshot). It can be JSON or YAML, and
+        can be compressed with gzip. A file on the controller can be encrypted with Ansible Vault.
+      - For kube-proxy's rules, the kinds are C(nodes,services,endpointslices). The Calico modules need
+        C(nodes,felixconfigurations,clusterinformations). Add C(ippools) for M(metal.nodenet.calico_masq), C(pods) for
+        M(metal.nodenet.floating_ip), and C(bgpconfigurations) for M(metal.nodenet.service_loop_block). See
+        C(docs/objects.md).
       - A file can contain several documents, such as JSON lines. It can also be the output of C(kubectl get --watch),
         of which only the last state of each object counts. Deleted objects are recognised only with the option
         C(--output-watch-events) of kubectl.

@@ -103,6 +103,7 @@ options:
         node forwards them, so that they can loop between node and router.
       - V(unmasqueraded) and V(masqueraded) - the receiver sees another source address than before.
       - V(endpoints) - other endpoints get the connections, or in other proportions.
+      - V(affinity) - clients begin or cease to keep their endpoint.
       - V(delivered) - connections arrive that were dropped, rejected or not translated before.
       - V(refused) - connections that did not arrive before are rejected instead of dropped, or the reverse.
       - V(unknown) - a new rule has a target that the module cannot evaluate.
@@ -110,8 +111,8 @@ options:
         is used up, the module also fails before it writes.
     type: list
     elements: str
-    choices: [dropped, rejected, untranslated, unknown, unmasqueraded, unblocked, masqueraded, endpoints, delivered,
-              refused]
+    choices: [dropped, rejected, untranslated, unknown, unmasqueraded, unblocked, masqueraded, endpoints, affinity,
+              delivered, refused]
     default: []
   saves:
     description:
@@ -235,7 +236,11 @@ traffic:
     - C(changes) has the first 100 changes, the most harmful effect first. The C(subject) of a change is its service,
       or a text such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
     - In C(before) and C(after), C(masqueraded) is true if all these connections get a new source address. If only some
-      do, C(masqueraded_from) names their clients.
+      do, C(masqueraded_from) names their clients. C(source) is the new address, unless it is that of the node.
+      C(affinity) is true if clients keep their endpoint.
+    - C(loss) is true if connections fail that could work before. C(unused) is true for the addresses and ports of a
+      range that no Service has. C(entries) names the changed floating IPs, pools and blocked ranges that a change is
+      about, and C(foreign_sources) new source addresses that the node does not have. The last three can be missing.
     - C(complete) is false if there may be more changes, also if C(count) is 0. C(unfinished) then has the reason. The
       plan affects more than 200 destinations, the budget is used up, or too many rules cannot be evaluated.
   returned: in check mode, if something changes
@@ -252,6 +257,7 @@ traffic:
         destination: 10.96.0.80:80
         source: anywhere
         effects: [endpoints]
+        loss: false
         before:
           - {result: delivered, endpoint: '10.244.1.5:80', percent: 100.0, masqueraded: false, chains: [KUBE-SVC-…]}
         after:

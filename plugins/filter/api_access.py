@@ -12,7 +12,7 @@ from ansible.utils.display import Display
 
 from ..module_utils.cluster.api_client import without_credentials
 from ..module_utils.cluster.file import ClusterFileError
-from ..plugin_utils.cluster.kubeconfig import read_context
+from ..plugin_utils.common.cluster.kubeconfig import read_context
 
 
 def api_access(path: str, context: str = "", token: str = "") -> dict[str, str]:

@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from ..plugin_utils.report.host_ranges import compact_hosts
+from ..plugin_utils.common.report.host_ranges import compact_hosts
 
 
 class FilterModule:

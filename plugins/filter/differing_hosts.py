@@ -10,8 +10,8 @@ from typing import Any
 
 from ansible.errors import AnsibleFilterError
 
-from ..plugin_utils.report.fleet import ReportError, read_host
-from ..plugin_utils.report.results import results_folder
+from ..plugin_utils.common.report.groups import ReportError, read_host
+from ..plugin_utils.common.report.results import results_folder
 
 
 def differing_hosts(path: str) -> list[str]:

@@ -12,9 +12,10 @@ from ansible import context
 from ansible.errors import AnsibleFilterError
 from ansible.utils.display import Display
 
-from ..plugin_utils import kubespray
-from ..plugin_utils.change.host_pattern import pattern_problem
-from ..plugin_utils.selection.whole_playbook import selection_problem
+from ..plugin_utils.common import kubespray
+from ..plugin_utils.common.selection.host_pattern import pattern_problem
+from ..plugin_utils.common.selection.running_playbook import load_callbacks, running_playbook
+from ..plugin_utils.common.selection.whole_playbook import selection_problem
 
 
 def node_hosts(groups: Mapping[str, Sequence[str]], pattern: Any = None, required: bool = False,
@@ -22,8 +23,8 @@ def node_hosts(groups: Mapping[str, Sequence[str]], pattern: Any = None, require
     """Return the pattern of the user, or else one for all nodes."""
     # These options run no play, so earlier plays have not added their hosts.
     runs_plays = not any(context.CLIARGS.get(name) for name in ("syntax", "listtasks", "listtags", "listhosts"))
-    if runs_plays and (problem := selection_problem()):
-        raise AnsibleFilterError(problem)
+    if runs_plays:
+        _prepare_play()
     if runs_plays and required:
         problem = "" if pattern is None else pattern_problem(groups, pattern, context.CLIARGS.get("subset"))
         if not groups["all"] and (problem or pattern is None):
@@ -34,6 +35,15 @@ def node_hosts(groups: Mapping[str, Sequence[str]], pattern: Any = None, require
         if problem:
             Display().warning(f"{problem}. This is no error, because the run is a slice")
     return kubespray.node_hosts(groups) if pattern is None else pattern
+
+
+def _prepare_play() -> None:
+    """Do what must happen before the first task, even if options skip all tasks."""
+    playbook = running_playbook()
+    if playbook:
+        load_callbacks(playbook)
+    if problem := selection_problem(playbook):
+        raise AnsibleFilterError(problem)
 
 
 class FilterModule:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Imports the code of an audit from one compressed text, which ``plugin_utils/node/audit_code.py`` builds.
+"""Imports the code of an audit from one compressed text, which ``plugin_utils/diagnose/audit/audit_code.py`` builds.
 
 Ansible compresses each file of a module separately, with all comments. Packed code has less than half that size, and
 the controller's time for a host depends mostly on the amount of data that SSH has to compress.

@@ -106,15 +106,13 @@ class StateDir:
     def read_json(self, *parts: str) -> dict[str, Any] | None:
         """Return a JSON file in the current format; None if it does not exist. Raises ``StateError``."""
         path = self.file(*parts)
-        try:
-            with open(path, encoding="utf-8", errors="surrogateescape") as file:
-                value = json.load(file)
-        except (FileNotFoundError, NotADirectoryError):
+        text = read_text(path)
+        if text is None:
             return None
-        except OSError as error:
-            raise StateError(f"{path} cannot be read: {error.strerror}") from None
+        try:
+            value = json.loads(text)
         except ValueError as error:
-            raise StateError(f"{path} is damaged: {error}. Read docs/runbook.md before you remove it") from None
+            raise StateError(f"{path} is damaged: {error}. Read docs/failures.md before you remove it") from None
         return _format_of(*parts).read(value, path)
 
     def write_json(self, value: dict[str, Any], *parts: str) -> None:
@@ -160,6 +158,17 @@ class StateDir:
             raise StateError(f"{self.file(*parts)} cannot be removed: {error.strerror}") from None
         _sync(self.file(*parts[:-1]))
         return True
+
+
+def read_text(path: str) -> str | None:
+    """Return the content of a file; None if it does not exist. Raises ``StateError``."""
+    try:
+        with open(path, encoding="utf-8", errors="surrogateescape") as file:
+            return file.read()
+    except (FileNotFoundError, NotADirectoryError):
+        return None
+    except OSError as error:
+        raise StateError(f"{path} cannot be read: {error.strerror}") from None
 
 
 def write_atomically(path: str, data: bytes, mode: int = 0o600) -> None:

@@ -232,7 +232,11 @@ traffic:
     - C(changes) has the first 100 changes, the most harmful effect first. The C(subject) of a change is its service,
       or a text such as C(floating IP 203.0.113.7) or C(pods of the pool default to the outside).
     - In C(before) and C(after), C(masqueraded) is true if all these connections get a new source address. If only some
-      do, C(masqueraded_from) names their clients.
+      do, C(masqueraded_from) names their clients. C(source) is the new address, unless it is that of the node.
+      C(affinity) is true if clients keep their endpoint.
+    - C(loss) is true if connections fail that could work before. C(unused) is true for the addresses and ports of a
+      range that no Service has. C(entries) names the changed floating IPs, pools and blocked ranges that a change is
+      about, and C(foreign_sources) new source addresses that the node does not have. The last three can be missing.
     - C(complete) is false if there may be more changes, also if C(count) is 0. C(unfinished) then has the reason. The
       plan affects more than 200 destinations, the budget is used up, or too many rules cannot be evaluated.
   returned: in check mode, if something changes
@@ -249,6 +253,7 @@ traffic:
         destination: 10.96.0.80:80
         source: anywhere
         effects: [endpoints]
+        loss: false
         before:
           - {result: delivered, endpoint: '10.244.1.5:80', percent: 100.0, masqueraded: false, chains: [KUBE-SVC-…]}
         after:

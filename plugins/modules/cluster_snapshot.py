@@ -50,7 +50,10 @@ options:
         description: Name of a context in the kubeconfig file.
         type: str
       host:
-        description: URL of the API server. It replaces that of the kubeconfig.
+        description:
+          - URL of the API server. It replaces that of the kubeconfig.
+          - With C(http://), O(api.api_key) and O(api.password) are sent in clear, with a warning. The credentials of a
+            kubeconfig are sent only over TLS.
         type: str
       api_key:
         description: Token for authentication.

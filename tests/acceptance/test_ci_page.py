@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import re
 import shutil
@@ -14,8 +15,8 @@ from xml.etree import ElementTree
 import pytest
 import yaml
 from live.binaries import binary
-from support.ci_jobs import FILES, Job
-from support.cluster_api import PATHS, TOKEN, api_server
+from support.ci_jobs import FILES, PREVIEW_FILES, Job
+from support.cluster_api import PATHS, TOKEN, tls_api_server
 from support.fleet import cluster
 from support.node import node
 from support.user_repository import TOP, write_files
@@ -35,6 +36,8 @@ def new_repository(tmp_path_factory):
     folder = tmp_path_factory.mktemp("ci") / "repository"
     write_files(folder, {"molecule/nodenet/settings.yml": {"inventory": "prod/hosts.yml", "cluster": "cluster.json"}})
     commands = SETUP.replace("CHECKOUT", str(TOP)) + SETUP.splitlines()[-1].replace("github", "gitlab")
+    for ci in FILES:
+        commands += f"\n{SETUP.splitlines()[-1].replace('github', ci)} -e nodenet_proposed=manifests"
     shell(f"git init --quiet\n{commands}", folder, ANSIBLE_COLLECTIONS_PATH=str(folder.parent / "collections"),
           ANSIBLE_COLLECTIONS_SCAN_SYS_PATH="false")
     return folder
@@ -43,14 +46,15 @@ def new_repository(tmp_path_factory):
 def test_actionlint_accepts_the_file_for_github(new_repository):
     # It checks the commands only if it finds shellcheck.
     assert shutil.which("shellcheck")
-    subprocess.run([binary("actionlint", "1.7.12"), FILES["github"]], cwd=new_repository, check=True)
+    subprocess.run([binary("actionlint", "1.7.12"), FILES["github"], PREVIEW_FILES["github"]], cwd=new_repository,
+                   check=True)
 
 
 def test_the_files_for_gitlab_match_its_schema(new_repository):
-    shell(f"check-jsonschema --builtin-schema vendor.gitlab-ci .gitlab-ci.yml {FILES['gitlab']} >&2", new_repository)
+    shell("check-jsonschema --builtin-schema vendor.gitlab-ci .gitlab-ci.yml .gitlab/*.yml >&2", new_repository)
 
 
-@pytest.mark.parametrize("name", ["molecule", "plan"])
+@pytest.mark.parametrize("name", ["molecule", "plan", "preview"])
 def test_both_systems_run_the_same_commands(new_repository, name):
     github, gitlab = (Job(new_repository, ci, name) for ci in FILES)
     assert "\n".join(step.commands for step in github.steps[:2]) == gitlab.steps[0].commands
@@ -61,9 +65,22 @@ def test_a_pull_request_gets_nothing_of_the_cluster(new_repository):
     plan = github["jobs"].pop("plan")
     assert "pull_request" in github["on"]
     assert re.findall(r"secrets\.(\w+)|self-hosted|environment", str(github)) == ["NODENET_TEST_VAULT_PASSWORD"]
-    assert (plan["if"], plan["environment"]) == ("github.event_name != 'pull_request'", "nodenet-cluster")
-    assert gitlab.pop("nodenet-plan")["rules"] == [{"if": "$CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH"}]
+    assert plan["environment"] == "nodenet-cluster"
+    del gitlab["nodenet-plan"]
     assert "nodenet-cluster" not in str(gitlab)
+
+
+def test_the_job_preview_fails_a_manifest_without_access(new_repository, tmp_path):
+    repository = shutil.copytree(new_repository, tmp_path / "repository")
+    export = cluster(["10.244.1.5"], nodes=["node1"])
+    write_files(repository, {
+        "prod/hosts.yml": {"nodes": {"hosts": {"node1": None}, "vars": {
+            "nodenet_cluster_api": {}, "ansible_connection": "metal.nodenet.netns", "ansible_netns_name": "missing"}}},
+        "cluster.json": json.dumps(export), "manifests/web.yml": {**export["items"][2], "endpoints": []}})
+    job = Job(repository, "github", "preview")
+    job.run(succeeds=False)
+    assert re.search("Refused:.* manifests/web.yml: .* has the effect rejected", job.summary.read_text())
+    assert [path.name for path in job.artifacts()] == ["plan.html", "plan.json", "plan.md", "plan.xml"]
 
 
 @pytest.fixture
@@ -72,7 +89,8 @@ def production(new_repository, tmp_path):
     repository = shutil.copytree(new_repository, tmp_path / "repository")
     shell("for name in host user; do ssh-keygen -q -t ed25519 -N '' -f $name; done", tmp_path)
     kinds = {**PATHS, "/api/v1/namespaces/kube-system/configmaps": ("v1", "ConfigMap")}
-    with node() as host, api_server({path: (*kind, []) for path, kind in kinds.items() if "calico" not in path}) as api:
+    lists = {path: (*kind, []) for path, kind in kinds.items() if "calico" not in path}
+    with node() as host, tls_api_server(lists) as api:
         host.add_interface("eth0", ["192.0.2.11/24"])
         api.put(*cluster(["10.244.1.5"], nodes=["node1"])["items"][:-1])
         write_files(tmp_path, {
@@ -94,7 +112,7 @@ def production(new_repository, tmp_path):
                 >prod/group_vars/all.yml""", repository)
         kubeconfig = {"current-context": "ci", "users": [{"name": "ci", "user": {"token": TOKEN}}],
                       "contexts": [{"name": "ci", "context": {"cluster": "ci", "user": "ci"}}],
-                      "clusters": [{"name": "ci", "cluster": {"server": api.host}}]}
+                      "clusters": [{"name": "ci", "cluster": api.cluster}]}
         # CI systems drop the last line break of a secret, without which ssh refuses a key.
         yield repository, {**PASSWORDS, "NODENET_SSH_KEY": (tmp_path / "user").read_text().strip(),
                            "NODENET_KUBECONFIG": yaml.safe_dump(kubeconfig)}

@@ -4,7 +4,7 @@
 """Count failed connections during large changes: ``python tests/bench/connections.py [SERVICES]`` (as root).
 
 A client continuously opens connections to one service. Meanwhile, all other services are added, get new endpoints, and
-are removed. ``tests/integration/test_no_gap.py`` does the same with fewer services.
+are removed. ``tests/integration/write/test_no_gap.py`` does the same with fewer services.
 """
 
 from __future__ import annotations

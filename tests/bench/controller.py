@@ -3,15 +3,15 @@
 The lab has a real API server, and three nodes with kube-proxy: iptables with both backends, and nftables. Each playbook
 runs with few and with many hosts, which share these nodes. The difference gives the cost of one more host. The rest is
 the fixed cost of a run: starting Ansible, reading the cluster, building the module and writing the reports.
-With ``--against COMMIT``, that version and this checkout run at the same time, so both meet the same changes of the
-machine's speed. The figures of the nodes are then the mean of both.
+With ``--against COMMIT``, that version and this checkout take turns, so both meet the same changes of the machine's
+speed. So does ping, in each round.
 
 Ansible uses pipelining, and the hosts of a node share its SSH connection. A handshake or a file transfer for each host
 would add the same time to ping and to verify, and so lower their ratio.
 
-While it waits for a node, Ansible's main process polls thousands of times a second. Here that would count the time of
-the nodes, because they all share the processors of one machine. So the benchmark limits it to 20 polls a second, also
-for ping. The last line of the output has what the polling costs without this limit.
+While it waits for a node, Ansible's main process polls thousands of times a second. So its CPU time grows with the time
+of the nodes, which here share the processors of one machine. ``--limit-polling`` leaves that out: it allows 20 polls a
+second, also for ping. The last line of the output has what the polling costs without this limit.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ import argparse
 import json
 import sys
 import tempfile
+from collections import defaultdict
 from collections.abc import Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, nullcontext
-from functools import partial
+from contextlib import ExitStack
 from ipaddress import IPv4Address
+from itertools import product
 from pathlib import Path
 from statistics import median
 from typing import NamedTuple
@@ -44,6 +44,7 @@ _ROW = "{:<14} {:<9} {:>6} {:>9} {:>6} {:>6} {:>8} {:>6} {:>8} {:>6} {:>5}  {}"
 _COLUMNS = ("playbook", "version", "fixed", "per host", "/ping", "main", "workers", "rest", "elapsed", "node", "runs",
             "per host in each round")
 _PLAY = {"hosts": "all", "gather_facts": False, "become": True}
+_VERIFY = "metal.nodenet.verify"
 _WAIT_SECONDS = 10
 _SLOW_POLLING = ("python", "-c", """
 import sys, time
@@ -84,7 +85,8 @@ class Cost(NamedTuple):
     module_runs: float
 
 
-def main(services: int, few: int, many: int, against: str | None, rounds: int) -> None:
+def main(services: int, few: int, many: int, against: str | None, rounds: int, limit_polling: bool,
+         quiet_only: bool) -> None:
     with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
         lab = Lab(Path(folder), cleanup)
         add_services(lab, services)
@@ -93,12 +95,19 @@ def main(services: int, few: int, many: int, against: str | None, rounds: int) -
         print("  parts: its main process, its workers with ssh, and the rest: SSH connections and recorder of changes")
         print("Also per host: elapsed seconds, CPU seconds of sshd and its processes on the node, runs of a module\n")
         print(_ROW.format(*_COLUMNS))
-        versions = {"checkout": _SLOW_POLLING}
+        versions = {"checkout": _SLOW_POLLING if limit_polling else ("ansible-playbook",)}
         if against:
             export_collection(against, lab.home / "other")
             path = f"ANSIBLE_COLLECTIONS_PATH={HOME}/other:{HOME}/.ansible/collections"
-            versions[against] = ("env", path, *_SLOW_POLLING)
-        compare(lab, versions, few, many, rounds)
+            versions[against] = ("env", path, *versions["checkout"])
+        # Python compiles the files of Ansible and of the collection in their first run.
+        for version, command in versions.items():
+            _measure(lab, _VERIFY, 1, version, command)
+        compare(lab, "quiet", versions, few, many, rounds)
+        if not quiet_only:
+            with lab.churn(_CHANGES_PER_SECOND) as churn:
+                compare(lab, "busy", versions, few, many, rounds)
+            assert churn.changes >= 0.9 * _CHANGES_PER_SECOND * churn.seconds, "the cluster changed too slowly"
         print_polling(lab)
 
 
@@ -117,31 +126,26 @@ def add_services(lab: Lab, total: int) -> None:
         proxy.start()
 
 
-def compare(lab: Lab, versions: Mapping[str, Sequence[str]], few: int, many: int, rounds: int) -> None:
-    """Print one line for each playbook and version. ``versions``: the command that runs a playbook with each."""
+def compare(lab: Lab, cluster: str, versions: Mapping[str, Sequence[str]], few: int, many: int, rounds: int) -> None:
+    """Print one line for ping and for each version. ``versions``: the command that runs a playbook with each."""
     lab.ctl.write("ping.yml", json.dumps([{**_PLAY, "tasks": [{"ansible.builtin.ping": None}]}]))
-    # Python compiles the files of Ansible and of the collection in their first run.
-    _measure(lab, "metal.nodenet.verify", 1, versions)
+    rows = [("ping.yml", "checkout"), *((_VERIFY, version) for version in versions)]
+    costs: dict[tuple[str, str, int], list[Cost]] = defaultdict(list)
+    for number in range(rounds):
+        for hosts, (playbook, version) in product((few, many), reversed(rows) if number % 2 else rows):
+            costs[playbook, version, hosts].append(_measure(lab, playbook, hosts, version, versions[version]))
     ping = 0.0
-    for title, playbook, commands, cluster in (
-            ("ping", "ping.yml", {"": _SLOW_POLLING}, nullcontext()),
-            ("verify, quiet", "metal.nodenet.verify", versions, nullcontext()),
-            ("verify, busy", "metal.nodenet.verify", versions, lab.churn(_CHANGES_PER_SECOND))):
-        with cluster as churn:
-            runs = [{hosts: _measure(lab, playbook, hosts, commands) for hosts in (few, many)}
-                    for _round in range(rounds)]
-        assert not churn or churn.changes >= 0.9 * _CHANGES_PER_SECOND * churn.seconds, "the cluster changed too slowly"
-        for version in commands:
-            pairs = [(run[few][version], run[many][version]) for run in runs]
-            per_host = [Cost(*((more - less) / (many - few) for less, more in zip(*pair))) for pair in pairs]
-            host = Cost(*map(median, zip(*per_host)))
-            fixed = median(small.controller for small, _large in pairs) - few * host.controller
-            ping = ping or host.controller
-            print(_ROW.format(
-                title, version, f"{fixed:.1f}", f"{host.controller:.3f}",
-                f"{host.controller / ping:.1f}", f"{host.main:.3f}", f"{host.workers:.3f}",
-                f"{host.controller - host.main - host.workers:.3f}", f"{host.seconds:.2f}", f"{host.nodes:.2f}",
-                f"{host.module_runs:.2f}", " ".join(f"{cost.controller:.3f}" for cost in per_host)), flush=True)
+    for playbook, version in rows:
+        pairs = list(zip(costs[playbook, version, few], costs[playbook, version, many]))
+        per_host = [Cost(*((more - less) / (many - few) for less, more in zip(*pair))) for pair in pairs]
+        host = Cost(*map(median, zip(*per_host)))
+        fixed = median(small.controller for small, _large in pairs) - few * host.controller
+        ping = ping or host.controller
+        print(_ROW.format(
+            f"{'verify' if playbook == _VERIFY else 'ping'}, {cluster}", version, f"{fixed:.1f}",
+            f"{host.controller:.3f}", f"{host.controller / ping:.1f}", f"{host.main:.3f}", f"{host.workers:.3f}",
+            f"{host.controller - host.main - host.workers:.3f}", f"{host.seconds:.2f}", f"{host.nodes:.2f}",
+            f"{host.module_runs:.2f}", " ".join(f"{cost.controller:.3f}" for cost in per_host)), flush=True)
 
 
 def print_polling(lab: Lab) -> None:
@@ -150,11 +154,11 @@ def print_polling(lab: Lab) -> None:
     for seconds in (0, _WAIT_SECONDS):
         sleep = f"sleep {{{{ {seconds} if inventory_hostname == 'host0' else 0 }}}}"
         lab.ctl.write("wait.yml", json.dumps([{**_PLAY, "tasks": [{"ansible.builtin.command": sleep}]}]))
-        costs.append(_measure(lab, "wait.yml", 2, {"": ("ansible-playbook", "--forks=1")})[""].main)
+        costs.append(_measure(lab, "wait.yml", 2, "checkout", ("ansible-playbook", "--forks=1")).main)
     print(f"\npolling without the limit: {(costs[1] - costs[0]) / _WAIT_SECONDS:.3f} CPU seconds per elapsed second")
 
 
-def _measure(lab: Lab, playbook: str, hosts: int, versions: Mapping[str, Sequence[str]]) -> dict[str, Cost]:
+def _measure(lab: Lab, playbook: str, hosts: int, version: str, command: Sequence[str]) -> Cost:
     lab.ctl.write("hosts.json", json.dumps({"all": {
         "hosts": {f"host{number}": {"ansible_host": node_address(NUMBERS[number % len(NUMBERS)])}
                   for number in range(hosts)},
@@ -165,12 +169,10 @@ def _measure(lab: Lab, playbook: str, hosts: int, versions: Mapping[str, Sequenc
         node.write("/etc/sudoers.d/log", "Defaults logfile=/run/sudo.log\n")
         node.write("/run/sudo.log", "")
     before = _node_seconds(lab)
-    with ThreadPoolExecutor() as threads:
-        times = list(threads.map(partial(_run, lab, playbook, hosts), versions, versions.values()))
+    times = _run(lab, playbook, hosts, version, command)
     node_seconds = _node_seconds(lab) - before
     module_runs = sum(node.exec("cat", "/run/sudo.log").count("COMMAND=") for node in lab.nodes.values())
-    return {version: Cost(*own, node_seconds / len(versions), module_runs / len(versions))
-            for version, own in zip(versions, times)}
+    return Cost(*times, node_seconds, module_runs)
 
 
 def _run(lab: Lab, playbook: str, hosts: int, version: str, command: Sequence[str]) -> list[float]:
@@ -203,4 +205,6 @@ if __name__ == "__main__":
         parser.add_argument(argument, type=int, nargs="?", default=default)
     parser.add_argument("--against", metavar="COMMIT")
     parser.add_argument("--rounds", type=int, default=1, help="print the medians of so many runs")
+    parser.add_argument("--limit-polling", action="store_true", help="let Ansible poll only 20 times a second")
+    parser.add_argument("--quiet-only", action="store_true", help="leave out the busy cluster")
     main(**vars(parser.parse_args()))

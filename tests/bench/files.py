@@ -36,7 +36,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.l
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.iptables import read_iptables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipvs import read_ipvsadm
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.nftables import read_nftables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
 
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 

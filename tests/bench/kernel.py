@@ -6,18 +6,24 @@
 For each backend and number of services, this runs the module in a network namespace: a first load, runs without
 changes, a changed endpoint, an added service, and the removal of everything. It compares them with the iptables tools
 alone, which only read and write files. docs/performance.md explains the output.
+
+``--memory`` prints only the peak memory and the CPU time of each kind of run. With ``--against COMMIT``, that version
+makes the same runs on a node of its own, in turn with this checkout.
 """
 
 from __future__ import annotations
 
+import argparse
 import copy
 import hashlib
 import json
 import platform
+import subprocess
 import sys
 import tempfile
 import time
 from collections.abc import Iterator
+from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
 from typing import Any, NamedTuple
@@ -25,9 +31,9 @@ from typing import Any, NamedTuple
 _HERE = Path(__file__).resolve().parent
 sys.path.insert(0, str(_HERE.parent))
 
-from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items, reduce_items
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import CACHE_SUFFIX
 from bench.clusters import cluster
+from support.commits import export_collection
 from support.node import Node, node
 
 #: Clusters with more services than this have one endpoint per service, otherwise five.
@@ -37,8 +43,16 @@ _MANY_SERVICES = 10_000
 _ROUNDS = 5
 #: Up to how many services the rules are also written with a single restore. For more, nft needs minutes.
 _SINGLE_RESTORE_LIMIT = {"nft": 2000, "legacy": 1_000_000}
+_MODULE = "ansible_collections.metal.nodenet.plugins.modules.kube_nat_chains"
 _EMPTY_TABLES = "".join(f"*{table}\nCOMMIT\n" for table in ("mangle", "filter", "nat"))
 _ROW = "{:<7} {:>8}  {:<23} {:>7} {:>6} {:>6} {:>5} {:>8} {:>7} {:>5}"
+_MEMORY_ROW = "{:<7} {:>8}  {:<23} {:<9} {:>6} {:>6}"
+#: Converts the objects to a cluster file. Each version of the collection has its own format.
+_REDUCE = """
+import json, sys
+from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items, reduce_items
+sys.stdout.buffer.write(compress_items(reduce_items(json.load(sys.stdin))))
+"""
 
 Objects = list[dict[str, Any]]
 
@@ -96,6 +110,45 @@ def _rows(one: Node, size: int, folder: Path) -> Iterator[str]:
             yield tools_row(name, seconds, f"the module needs {ratio:.2f} x (save + this)")
 
 
+def print_memory(sizes: list[int], against: str | None) -> None:
+    """Print the peak memory and the CPU time of the module's Python, for each backend, size, run and version."""
+    print(_MEMORY_ROW.format("backend", "services", "run", "version", "MiB", "CPU"))
+    with tempfile.TemporaryDirectory() as other:
+        versions = {"checkout": ""}
+        if against:
+            export_collection(against, Path(other))
+            versions[against] = other
+        for collections in versions.values():
+            # Compiling would count for the first run.
+            subprocess.run([*_python(collections), "-c", f"import {_MODULE}"], check=True)
+        for backend in ("nft", "legacy"):
+            for size in sizes:
+                _print_memory_rows(backend, size, versions)
+
+
+def _print_memory_rows(backend: str, size: int, versions: dict[str, str]) -> None:
+    objects = cluster(size, 5 if size <= _MANY_SERVICES else 1)
+    changed = with_changed_endpoint(objects)
+    with ExitStack() as cleanup:
+        hosts = {version: cleanup.enter_context(node(backend)) for version in versions}
+        folders = {version: Path(cleanup.enter_context(tempfile.TemporaryDirectory())) for version in versions}
+        for host in hosts.values():
+            host.add_interface("eth0", ["192.0.2.11/24", "2001:db8::11/64"])
+        for name, given, check in (("first load", objects, False), ("no change", objects, False),
+                                   ("check: one endpoint", changed, True), ("one endpoint changed", changed, False),
+                                   ("everything removed", None, False)):
+            for version, collections in versions.items():
+                forget_results(folders[version])
+                run = run_module(hosts[version], folders[version], given, check, collections)
+                print(_MEMORY_ROW.format(backend, size, name, version, f"{run['memory']:.0f}", f"{run['cpu']:.2f}"),
+                      flush=True)
+
+
+def _python(collections: str) -> list[str]:
+    """Return the command for a Python that imports the collection from this directory; if empty, the checkout."""
+    return ["env", f"PYTHONPATH={collections}", sys.executable] if collections else [sys.executable]
+
+
 def forget_results(folder: Path) -> None:
     """Delete the cached results, so that the next run compares all rules."""
     for result in (folder / "state/cache").glob("result-*"):
@@ -140,11 +193,15 @@ def with_changed_endpoint(objects: Objects) -> Objects:
     return changed
 
 
-def run_module(one: Node, folder: Path, objects: Objects | None, check: bool = False) -> dict[str, Any]:
-    """Run the module for a cluster, or with ``state: absent`` for None, and return what ``measure_run.py`` prints."""
+def run_module(one: Node, folder: Path, objects: Objects | None, check: bool = False,
+               collections: str = "") -> dict[str, Any]:
+    """Run the module for a cluster, or with ``state: absent`` for None, and return what ``measure_run.py`` prints.
+
+    ``collections``: a directory with another version of the collection.
+    """
     arguments: dict[str, Any] = {"state": "absent", **one.options, "state_dir": str(folder / "state")}
     if objects is not None:
-        data = compress_items(reduce_items(objects))
+        data = subprocess.check_output([*_python(collections), "-c", _REDUCE], input=json.dumps(objects).encode())
         sha256 = hashlib.sha256(data).hexdigest()
         path = folder / "state/cache" / (sha256 + CACHE_SUFFIX)
         path.parent.mkdir(parents=True, exist_ok=True)
@@ -154,7 +211,7 @@ def run_module(one: Node, folder: Path, objects: Objects | None, check: bool = F
                      **one.options, "state_dir": str(folder / "state"), "remember": True,
                      "detect_local": {"cidrs": ["10.128.0.0/9"]}}
     (folder / "arguments.json").write_text(json.dumps({**arguments, "_ansible_check_mode": check}))
-    run: dict[str, Any] = json.loads(one.exec(sys.executable, str(_HERE / "measure_run.py"),
+    run: dict[str, Any] = json.loads(one.exec(*_python(collections), str(_HERE / "measure_run.py"),
                                               str(folder / "arguments.json")))
     return run
 
@@ -187,4 +244,12 @@ def _flush(one: Node, folder: Path) -> None:
 
 
 if __name__ == "__main__":
-    main([int(word) for word in sys.argv[1:]] or [100, 1000, 10_000, 44_000])
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("services", type=int, nargs="*", default=[100, 1000, 10_000, 44_000])
+    parser.add_argument("--memory", action="store_true")
+    parser.add_argument("--against", metavar="COMMIT", help="implies --memory")
+    options = parser.parse_args()
+    if options.memory or options.against:
+        print_memory(options.services, options.against)
+    else:
+        main(options.services)

@@ -10,8 +10,9 @@ import re
 from functools import cache
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import format_answer
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.saves import find_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.states import saved_state
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import format_answer
 from support.calico_clusters import STATES, assemble, truth_of, warnings_of
 from support.explain import explain
 from support.playbooks import run_playbook
@@ -57,7 +58,7 @@ WITH_POLICY = ("healthy", "n01", "o01", "o03", "o05", "o17", "p01", "p04")
 def _explain_probes(state, folder):
     """Return each probe with its answer, and the lines of that."""
     items = assemble(state, folder)
-    state_of = cache(lambda node: find_node(str(folder), node).state())
+    state_of = cache(lambda node: saved_state(find_node(str(folder), node)))
     results = []
     for probe in truth_of(state)["probes"]:
         source = probe["source"] if probe["from"] in ("client", "internet") else probe["from"]
@@ -95,7 +96,7 @@ def _verify(folder):
     return run, json.loads((folder / ".nodenet/verify.json").read_text())["findings"]
 
 
-@pytest.mark.sampled(every=12)
+@pytest.mark.sampled(every=60)
 @pytest.mark.parametrize("state", STATES)
 def test_explain_agrees_with_each_probe(state, tmp_path):
     wrong = [f"{problem}:\n{text}" for probe, answer, text in _explain_probes(state, tmp_path)

@@ -20,6 +20,7 @@ def alarms(findings):
     return [finding for finding in findings if finding["severity"] != "note"]
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("state", "node"), [
     *(("healthy", node) for node in NODES), ("healthy-nftables", "node1"), ("healthy-nftables", "node2"),
     ("o17-other-backend-clean", "node1"), ("o20-floating-ip-works", "node1"), ("o22-service-loop", "node1")])

@@ -46,6 +46,7 @@ def assert_compared_and_healthy(response):
         assert "not_compared" not in result
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("node", NODES)
 def test_all_modules_of_a_healthy_node_are_compared(tmp_path, items, node):
     assert_compared_and_healthy(results(items, tmp_path / node, ["kube_nat_chains", *CALICO_MODULES]))
@@ -66,6 +67,7 @@ def test_without_that_listing_nothing_is_called_missing_or_ok(tmp_path, items):
         assert "nft list ruleset" in result["not_compared"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("change", "subject", "cause"), [
     (MASQ_MEMBER, "cali40masq-ipam-pools", "The set cali40masq-ipam-pools lacks its network"),
     (OUTGOING, "nat-cali-nat-outgoing", "do not reach a rule in Calico's chain nat-cali-nat-outgoing"),
@@ -87,12 +89,14 @@ def pod_of_node1(items):
                 and item["metadata"]["name"].startswith("web"))
 
 
+@pytest.mark.slow
 def test_a_rule_that_keeps_packets_from_masquerading_is_named(tmp_path, items):
     damage(tmp_path, r"chain nat-cali-POSTROUTING \{\n", r"\g<0>\t\tip saddr 10.244.0.0/16 accept\n")
     evidence = {finding["code"]: finding["evidence"] for finding in audit_files(items, tmp_path / "node1")}
     assert "ip saddr 10.244.0.0/16 accept" in evidence["masquerade-missing"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("reason", ["pool", "table"])
 def test_ipv6_is_compared_if_anything_shows_that_it_is_on(tmp_path, items, reason):
     if reason == "pool":
@@ -103,6 +107,7 @@ def test_ipv6_is_compared_if_anything_shows_that_it_is_on(tmp_path, items, reaso
     assert results(items, tmp_path / "node1", ["calico_masq"])["differs"]
 
 
+@pytest.mark.slow
 def test_a_part_without_objects_leaves_the_others_compared(tmp_path, items):
     modules = results([item for item in items if item["kind"] != "IPPool"], tmp_path / "node1",
                       ["kube_nat_chains", "calico_masq"])["modules"]

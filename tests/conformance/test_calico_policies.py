@@ -66,6 +66,7 @@ def recorded(tmp_path):
 
 # --- policies by name ---
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", ["healthy", "healthy-nftables"])
 def test_an_intended_denial_is_a_note_with_the_name_of_the_policy(recorded, state):
     cluster = recorded(state)
@@ -109,6 +110,7 @@ def test_all_policies_that_select_the_pod_are_named_also_in_a_group(recorded):
         "default/tool-1", DB)[1]["network-policy"]
 
 
+@pytest.mark.slow
 def test_the_source_that_a_policy_saw_is_explained(recorded):
     cluster = recorded("o03-pod-cidr-but-masqueraded")
     assert "shop/api-from-pods. The policy saw the destination 10.244.2.11:8080/tcp (translated from " \
@@ -128,6 +130,7 @@ def test_a_node_connects_from_the_address_of_its_tunnel(recorded):
 
 # --- tiers and host endpoints ---
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("tier", "advice"), [
     ("kube-admin", "A NetworkPolicy cannot override the tier kube-admin"),
     ("security", "in ClusterNetworkPolicy no-cart-to-db, before the rule that denies it"),
@@ -141,6 +144,7 @@ def test_the_advice_depends_on_the_tier(recorded, tier, advice):
     assert cluster.alarms("node3") == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("state", "file"), [("healthy", "node3.iptables-save"), ("healthy-nftables", "node3.nft.gz")])
 def test_the_end_of_another_tier_needs_a_rule_in_that_tier(recorded, state, file):
     cluster = recorded(state)
@@ -148,6 +152,7 @@ def test_the_end_of_another_tier_needs_a_rule_in_that_tier(recorded, state, file
     assert "of the tier security, or add a Pass rule" in cluster.finding_of("network-policy", "shop/cart-1", DB).fix
 
 
+@pytest.mark.slow
 def test_a_host_policy_that_closes_the_dns_pods_is_broken(recorded):
     (finding,) = recorded("p01-host-policy-cuts-dns").alarms("node2").values()
     assert (finding["code"], finding["severity"]) == ("dns-down", "broken")
@@ -162,6 +167,7 @@ def test_an_untracked_policy_is_named(recorded):
     assert cluster.explain("shop/api-2", DB)[1]["untracked"] == finding["evidence"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("suffix", ["sysctl", "ip-route.json"])
 def test_without_routes_the_policy_of_another_pod_is_not_blamed(recorded, suffix):
     cluster = recorded("healthy")
@@ -172,6 +178,7 @@ def test_without_routes_the_policy_of_another_pod_is_not_blamed(recorded, suffix
 
 # --- the DNS ---
 
+@pytest.mark.slow
 @pytest.mark.parametrize("state", ["o01-egress-without-dns", "n01-egress-without-dns"])
 def test_a_namespace_without_dns_is_a_warning_with_policy_and_pods(recorded, state):
     cluster = recorded(state)
@@ -182,6 +189,7 @@ def test_a_namespace_without_dns_is_a_warning_with_policy_and_pods(recorded, sta
     assert cluster.explain("shop/cart-1", DNS)[1]["dns-denied"] == finding["evidence"]
 
 
+@pytest.mark.slow
 def test_a_policy_that_closes_the_dns_pods_is_broken(recorded):
     cluster = recorded("o05-global-default-deny")
     finding = cluster.alarms("node2")["dns-down"]
@@ -190,6 +198,7 @@ def test_a_policy_that_closes_the_dns_pods_is_broken(recorded):
     assert cluster.explain("default/tool-1", DNS)[1]["dns-down"] == finding["evidence"]
 
 
+@pytest.mark.slow
 def test_dns_pods_that_accept_some_pods_are_not_down(recorded):
     cluster = recorded("o05-global-default-deny")
     cluster.replace("node2.iptables-save", r"(?m)^-A cali-pi-gnp/default-deny .*$",
@@ -197,6 +206,7 @@ def test_dns_pods_that_accept_some_pods_are_not_down(recorded):
     assert list(cluster.alarms("node2")) == ["dns-denied"]
 
 
+@pytest.mark.slow
 def test_a_global_policy_that_keeps_all_pods_of_a_node_from_the_dns_is_broken(recorded):
     cluster = recorded("o05-global-default-deny")
     assert list(cluster.alarms("node1")) == ["dns-denied"]
@@ -213,6 +223,7 @@ def test_pods_need_not_reach_the_dns_pods_on_a_node_with_a_cache(recorded):
     assert cluster.alarms("node1") == {}
 
 
+@pytest.mark.slow
 def test_pods_with_the_same_policies_are_traced_to_the_dns_once(recorded, monkeypatch):
     cluster, traces, connect = recorded("healthy"), [], dns_policies.connect
     cluster.replace("node1.iptables-save", r"(?m)^-A cali-fw-.*(?: -j cali-po-_|End of tier).*\n", "")
@@ -224,6 +235,7 @@ def test_pods_with_the_same_policies_are_traced_to_the_dns_once(recorded, monkey
 
 # --- what no policy denies ---
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("state", "code", "words"), [
     ("o06-felix-frozen-new-pod", "pod-not-programmed", "Felix has not programmed"),
     ("o18-other-backend-old-chains", "old-calico-chains", "old chains of Calico in the iptables backend nft")])
@@ -238,6 +250,7 @@ def test_a_pod_without_chains_is_not_blamed_on_a_policy(recorded, state, code, w
         assert (word, words in causes[code], "network-policy" in causes) == ("no", True, False)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("change", ["young", "newer than the list", "terminating", "same name"])
 def test_felix_gets_time_for_a_pod_that_starts_or_ends(recorded, change):
     cluster = recorded("o06-felix-frozen-new-pod")
@@ -254,18 +267,21 @@ def test_felix_gets_time_for_a_pod_that_starts_or_ends(recorded, change):
     assert "pod-not-programmed" not in cluster.alarms("node1")
 
 
+@pytest.mark.slow
 def test_a_pod_that_cannot_start_without_its_network_is_found(recorded):
     cluster = recorded("o06-felix-frozen-new-pod")
     cluster.item("Pod", "api-1")["status"]["phase"] = "Pending"
     assert "pod-not-programmed" in cluster.alarms("node1")
 
 
+@pytest.mark.slow
 def test_without_pods_a_ready_endpoint_shows_that_felix_is_late(recorded):
     cluster = recorded("o06-felix-frozen-new-pod")
     cluster.items = [item for item in cluster.items if item["kind"] != "Pod"]
     assert cluster.alarms("node1")["pod-not-programmed"]["subject"] == ["10.244.1.11", "shop/api:http"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("state", "file", "pattern"), [
     ("healthy", "node3.ipset-save", f"add {API_SET} .*\n"),
     ("healthy-nftables", "node3.nft.gz", r"\t\telements = \{ 10.244.2.11 \}\n")])
@@ -281,6 +297,7 @@ def test_a_set_that_lacks_a_selected_pod_is_not_blamed_on_the_policy(recorded, s
         assert {"network-policy", "set-lacks-pod"} & set(cluster.explain(source, destination)[1]) == {"network-policy"}
 
 
+@pytest.mark.slow
 def test_a_set_that_lacks_a_local_pod_is_found(recorded):
     cluster = recorded("o01-egress-without-dns")
     cluster.replace("node1.ipset-save", "add cali40s:.* 10.244.1.20\n", "")
@@ -288,6 +305,7 @@ def test_a_set_that_lacks_a_local_pod_is_found(recorded):
     assert "set-lacks-pod" in cluster.explain("shop/web-1", "10.244.1.20:8080")[1]
 
 
+@pytest.mark.slow
 def test_a_set_without_the_dns_pod_is_not_blamed_on_the_policy(recorded):
     cluster = recorded("o01-egress-without-dns")
     cluster.item("NetworkPolicy", "default-deny-egress")["spec"]["egress"] = [{"to": [{
@@ -322,6 +340,7 @@ def test_selectors_have_the_names_of_their_sets_and_select_only_by_known_labels(
     assert API_SET.endswith(of_calico.set_id)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("network", "subject", "destination"), [
     ("192.0.2.12/32", "node node2", "192.0.2.12:22"), ("198.51.100.0/24", "shop/payments:https", "10.96.0.90:443")])
 def test_an_advertised_range_that_covers_real_hosts_is_broken(recorded, network, subject, destination):
@@ -336,6 +355,7 @@ def test_an_advertised_range_that_covers_real_hosts_is_broken(recorded, network,
     assert cluster.explain("shop/cart-1", destination)[1]["advertised-range"] == finding["evidence"]
 
 
+@pytest.mark.slow
 def test_ranges_of_services_alone_raise_no_alarm(recorded):
     cluster = recorded("healthy")
     cluster.replace("node1.iptables-save", r"(?m)^-A cali-FORWARD .* -j cali-cidr-block$",
@@ -346,6 +366,7 @@ def test_ranges_of_services_alone_raise_no_alarm(recorded):
     assert (word, {"network-policy", "advertised-range"} & set(causes)) == ("no", set())
 
 
+@pytest.mark.slow
 def test_a_service_loop_is_noted(recorded):
     cluster = recorded("o22-service-loop")
     (finding,) = [finding for finding in cluster.findings("node1") if finding["code"] == "service-loop"]
@@ -353,6 +374,7 @@ def test_a_service_loop_is_noted(recorded):
     assert cluster.explain("198.51.100.10", "10.96.7.7:53/udp")[1]["service-loop"] == finding["evidence"]
 
 
+@pytest.mark.slow
 def test_a_floating_ip_without_its_rule_is_not_delivered(recorded):
     cluster = recorded("o21-floating-ip-rule-deleted")
     findings = {finding["code"]: finding["subject"] for finding in audit_files(

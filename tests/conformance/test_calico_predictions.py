@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import DENIED, DNS, PASSES, Connection
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import DNS, Connection, Expectation
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.prediction import Predictor
 from support.calico_clusters import assemble, truth_of
 
@@ -23,4 +23,4 @@ def test_the_prediction_for_the_dns_is_what_was_recorded(tmp_path, state):
     for probe in queries:
         predictor = Predictor(SavedState(str(tmp_path / nodes[probe["source"]])))
         prediction = predictor.predict(Connection(probe["source"], probe["address"], probe["port"], DNS))
-        assert prediction.outcome == (PASSES if probe["answered"] else DENIED), probe
+        assert prediction.outcome == (Expectation.PASSES if probe["answered"] else Expectation.DENIED), probe

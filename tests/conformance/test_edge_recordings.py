@@ -18,6 +18,7 @@ from support.explain import codes_of, explain
 INTERNET = "198.51.100.10:443"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("state", "code", "words", "questions"), [
     ("o15-pod-outside-pools", "pod-outside-pools", "10.250.0.5 is in no IPPool", [
         ("shop/old-1", INTERNET, "node1"), ("shop/old-1", "10.244.2.11:8080", "node2"),

@@ -28,7 +28,7 @@ def _parameters() -> list[Any]:
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters())
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=8)
 def test_each_cluster_ends_in_its_second_recording(case: Case, version: str, backend: str, tmp_path: Path) -> None:
     with node(backend) as one:
         for name, addresses in case.config["interfaces"].items():

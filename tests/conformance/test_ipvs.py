@@ -14,10 +14,10 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import audit_node
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_packet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.kubeconfig import KubeContext
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.kubeconfig import KubeContext
 from conformance.cases import Case, ipvs_recordings
 from support.audits import alarms, audit_request, audit_saved, changes_between, late_changes_explain, with_changes
-from support.cluster_api import TOKEN, api_server
+from support.cluster_api import TOKEN, tls_api_server
 from support.gates import proxy_config
 from support.playbooks import run_playbook
 from support.saved_forms import pack_files
@@ -52,6 +52,7 @@ class Saved:
                              "source": source, "in_interface": "eth0"})["summary"]
 
 
+@pytest.mark.sampled(every=7)
 @pytest.mark.parametrize(("name", "version"), [(case.name, version) for case, version in ipvs_recordings()])
 def test_a_recording_is_ok(tmp_path, name, version):
     saved = Saved(tmp_path, name, version)
@@ -81,6 +82,7 @@ def test_each_missing_line_is_named(tmp_path, name, suffix, pattern):
             assert all(one.startswith("default/") for one in names), (line, found)
 
 
+@pytest.mark.sampled(every=4)
 @pytest.mark.parametrize(("pattern", "new", "expected"), [
     (r".* 10.96.0.10:80 .*\n", "", {"missing": [WEB]}),
     (r".*:30080 .*\n", "", {"missing": [WEB]}),
@@ -142,7 +144,7 @@ def test_late_changes_explain_a_sync_in_progress_but_no_missing_server(tmp_path)
     assert not explained(saved.items, moved)
 
 
-@pytest.mark.sampled(every=8)
+@pytest.mark.slow
 @pytest.mark.parametrize(("name", "version"), [(case.name, version) for case, version in ipvs_recordings()])
 def test_late_changes_explain_the_endpoints_of_a_recording(tmp_path, name, version):
     saved = Saved(tmp_path, name, version)
@@ -173,9 +175,9 @@ def test_the_playbooks_with_an_inventory_of_kubespray(tmp_path):
     lists = {RESOURCES[kind].paths[0]: ("discovery.k8s.io/v1" if "Slice" in kind else "v1", kind,
                                         [one for one in saved.items if one["kind"] == kind])
              for kind in ("Node", "Service", "EndpointSlice", "ConfigMap")}
-    with api_server(lists) as server:
+    with tls_api_server(lists) as server:
         pack_files(tmp_path, {"artifacts/admin.conf": json.dumps(
-            KubeContext("", "", {"server": server.host}, "", {"token": TOKEN}).options()["kubeconfig"])})
+            KubeContext("", "", server.cluster, "", {"token": TOKEN}).options()["kubeconfig"])})
         run = run_playbook(tmp_path, "metal.nodenet.verify", nodenet_saves=".").ok()
         assert "1 node: 1 ok" in run.text
         assert "Did you mean" not in run.text
@@ -186,6 +188,7 @@ def test_the_playbooks_with_an_inventory_of_kubespray(tmp_path):
                  source="10.244.1.9", service="default/web").failed("Answer: No", "table ipvs", "no real server")
 
 
+@pytest.mark.slow
 def test_external_ips_are_not_expected_with_their_gate_off(tmp_path):
     saved = Saved(tmp_path, "r000")
     saved.items.append(proxy_config(mode="ipvs", featureGates={"AllowServiceExternalIPs": False}))

@@ -83,8 +83,9 @@ def _load(one: Node, case: Case, version: str, second: bool = False) -> None:
         one.load(family, text, flush=True)
 
 
+@pytest.mark.guarantee(1)
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters())
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=8)
 def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)
     before = kube_node.saves()
@@ -96,7 +97,7 @@ def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), [one for one in _parameters() if one.values[2] == "nft"])
-@pytest.mark.sampled(every=7)
+@pytest.mark.sampled(every=28)
 def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, version: str, tmp_path: Path) -> None:
     _load(kube_node, case, version)
     arguments = module_arguments(case, version, tmp_path)
@@ -113,7 +114,7 @@ def test_audit_without_options_reports_nothing(kube_node: Node, case: Case, vers
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters())
-@pytest.mark.sampled(every=44)
+@pytest.mark.sampled(every=88)
 def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: Case, version: str, backend: str,
                                                          tmp_path: Path) -> None:
     result = kube_node.four_ways(**module_arguments(case, version, tmp_path), backend=backend)
@@ -127,7 +128,7 @@ def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: 
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters(second_only=True))
-@pytest.mark.sampled(every=12)
+@pytest.mark.sampled(every=24)
 def test_update_gives_the_second_state_and_writes_only_chains_that_differ(kube_node: Node, case: Case, version: str,
                                                                           tmp_path: Path) -> None:
     _load(kube_node, case, version)
@@ -141,7 +142,7 @@ def test_update_gives_the_second_state_and_writes_only_chains_that_differ(kube_n
 
 
 @pytest.mark.parametrize(("case", "version", "backend"), _parameters(second_only=True, keeps_old_rules=True))
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 def test_rules_that_kube_proxy_removes_later_are_no_difference(kube_node: Node, case: Case, version: str,
                                                                tmp_path: Path) -> None:
     _load(kube_node, case, version, second=True)

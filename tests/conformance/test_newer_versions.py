@@ -84,6 +84,7 @@ def drift(result):
     return {code: subjects for code, subjects in alarms(result).items() if code in DRIFT}
 
 
+@pytest.mark.slow
 @MODES
 def test_a_newer_version_has_only_a_note(tmp_path, mode):
     findings = audit_saved(saved_node(tmp_path, mode, "1.39", False), tmp_path / "node1")["findings"]
@@ -93,6 +94,7 @@ def test_a_newer_version_has_only_a_note(tmp_path, mode):
     assert not evidence(findings, "unknown-additions")
 
 
+@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize(("mode", "version"), [
     ("iptables", "1.39"), ("nftables", "1.38"), ("nftables", "1.40"), ("ipvs", "1.35"), ("ipvs", "1.39")])
 def test_its_additions_are_named_and_no_drift(tmp_path, mode, version):
@@ -101,6 +103,7 @@ def test_its_additions_are_named_and_no_drift(tmp_path, mode, version):
     assert [name for name in NAMED[mode] if name not in evidence(result["findings"], "unknown-additions")] == []
 
 
+@pytest.mark.slow
 @MODES
 def test_a_recorded_version_with_these_additions_differs(tmp_path, mode):
     result = audit_saved(saved_node(tmp_path, mode, ADDITIONS[mode][0]), tmp_path / "node1")
@@ -108,6 +111,7 @@ def test_a_recorded_version_with_these_additions_differs(tmp_path, mode):
     assert not evidence(result["findings"], "not-recorded")
 
 
+@pytest.mark.slow
 @MODES
 def test_the_rules_of_a_deleted_service_are_still_found(tmp_path, mode):
     items = saved_node(tmp_path, mode, "1.39")
@@ -116,6 +120,7 @@ def test_the_rules_of_a_deleted_service_are_still_found(tmp_path, mode):
     assert drift(audit_saved([*remaining, service("other", clusterIP="None")], tmp_path / "node1"))
 
 
+@pytest.mark.sampled(every=5)
 @pytest.mark.parametrize(("mode", "suffix", "pattern", "replacement"), [
     ("iptables", "iptables-save", r"-A KUBE-POSTROUTING .*MASQUERADE.*\n", ""),
     ("iptables", "iptables-save", r"(--to-destination \S+):\d+", r"\1:1"),

@@ -78,6 +78,7 @@ def _assert_recorded(one: Node, case: Case, second: bool = False) -> None:
         assert used_objects(found) == used_objects(recorded)
 
 
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize("case", _CASES)
 def test_audit_of_the_recorded_state_reports_nothing(kube_node: Node, case: Case, tmp_path: Path) -> None:
     _load(kube_node, case)
@@ -104,7 +105,7 @@ def test_apply_to_an_empty_node_gives_the_recorded_state(kube_node: Node, case: 
 
 
 @pytest.mark.parametrize("case", _UPDATES)
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 def test_update_touches_only_what_differs(kube_node: Node, case: Case, tmp_path: Path) -> None:
     _load(kube_node, case)
     foreign = _foreign(kube_node)

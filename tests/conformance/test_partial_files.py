@@ -11,7 +11,8 @@ import re
 import subprocess
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.saves import find_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.states import saved_state
 from support.calico_clusters import NODES, STATES, assemble, truth_of, warnings_of
 from support.explain import explain
 from support.network_audits import alarms_of, audit_states
@@ -22,7 +23,7 @@ OPTIONAL = ("sysctl", "ip-link.json", "ip-rule.json", "ip-neigh.json", "bridge-f
 
 
 def audited(items, folder, nodes=NODES):
-    return audit_states(items, {name: find_node(str(folder), name).state() for name in nodes}, folder)
+    return audit_states(items, {name: saved_state(find_node(str(folder), name)) for name in nodes}, folder)
 
 
 def texts(report):
@@ -30,7 +31,7 @@ def texts(report):
 
 
 def answer(items, folder):
-    return explain(items, lambda name: find_node(str(folder), name).state(), "shop/cart-1", "10.96.0.81:80")
+    return explain(items, lambda name: saved_state(find_node(str(folder), name)), "shop/cart-1", "10.96.0.81:80")
 
 
 def as_bug_report(folder, node, also=()):
@@ -56,7 +57,7 @@ def as_listing(folder, tables):
     path.write_text("".join(lines))
 
 
-@pytest.mark.sampled(every=40)
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [NODES[1:2], NODES], ids=["one", "all"])
 @pytest.mark.parametrize("state", HEALTHY)
 def test_few_files_give_no_false_alarm_and_no_yes(state, nodes, tmp_path):
@@ -81,7 +82,7 @@ def test_few_files_show_their_outage(state, node, code, also, tmp_path):
     assert (node, code) in alarms_of(audited(items, tmp_path))
 
 
-@pytest.mark.sampled(every=10)
+@pytest.mark.slow
 @pytest.mark.parametrize("suffix", [*OPTIONAL, "iptables-save"])
 @pytest.mark.parametrize("state", ["o08-no-route-to-block", "healthy"])
 def test_a_damaged_file_is_named_and_neither_hides_nor_invents_an_outage(state, suffix, tmp_path):
@@ -106,7 +107,7 @@ def test_rules_that_were_not_read_are_not_missed(state, codes, tmp_path):
     assert {code for _host, code in alarms_of(report)} == {"error", *codes}, texts(report)
 
 
-@pytest.mark.sampled(every=6)
+@pytest.mark.slow
 @pytest.mark.parametrize("has_nft", [False, True])
 @pytest.mark.parametrize(("tables", "deleted", "verdict"), [
     (["nat", "filter"], False, "ok"), (["filter", "nat"], True, "differs"), (["nat"], False, "not compared"),

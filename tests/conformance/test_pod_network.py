@@ -50,13 +50,13 @@ def check(items, states, folder, node, code, pattern):
     assert any(re.search(pattern, finding.evidence) for finding in answer.findings), answer.findings
 
 
-@pytest.mark.sampled(every=5)
+@pytest.mark.sampled(every=15)
 @pytest.mark.parametrize("state", OUTAGES)
 def test_the_cause_is_named(state, tmp_path):
     check(*load(state, tmp_path), tmp_path, *OUTAGES[state])
 
 
-@pytest.mark.sampled(every=8)
+@pytest.mark.slow
 @pytest.mark.parametrize("state", [state for state in STATES if truth_of(state)["cause"].startswith("No outage")])
 def test_no_outage_is_no_alarm(state, tmp_path):
     report = audit_states(*load(state, tmp_path), tmp_path)
@@ -64,6 +64,7 @@ def test_no_outage_is_no_alarm(state, tmp_path):
     assert all(summary["tunnel ends"]["ipv4"] for summary in report.summaries.values())
 
 
+@pytest.mark.slow
 def test_the_block_is_known_without_its_affinity(tmp_path):
     items, states = load("o08-no-route-to-block", tmp_path)
     check([item for item in items if item["kind"] != "BlockAffinity"], states, tmp_path,

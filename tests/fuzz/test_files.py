@@ -16,8 +16,8 @@ import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import parse_items, read_file
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import reduce_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_files
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_files
 from fuzz import clusters
 from fuzz.budget import counted, fuzzed
 from fuzz.hostile import damaged, expanded, mutated, texts, values
@@ -124,6 +124,7 @@ def test_a_damaged_or_truncated_file(data: bytes, seed: int, flips: int, end: in
     check_file(damaged(seed, data[:end], flips) if seed % 2 else damaged(seed, data, flips))
 
 
+@pytest.mark.slow
 @fuzzed(0.5)
 @given(
     st.sampled_from(UNUSUAL) | st.binary(max_size=300) | texts.map(lambda text: text.encode("utf-8", "surrogatepass"))

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections import Counter
 from typing import Any
 
+import pytest
 from fuzz import clusters
 from fuzz.budget import counted, fuzzed
 from fuzz.hostile import expanded, mutated, texts, values
@@ -98,6 +99,7 @@ def test_rules_contain_only_what_services_and_slices_request(drawn: Objects, ver
         check_rules(output, requested(objects))
 
 
+@pytest.mark.slow
 @fuzzed()
 @given(st.lists(mutated(everything) | values, max_size=4), versions)
 @counted
@@ -111,6 +113,7 @@ def test_any_objects_lead_to_rules_or_an_error(drawn: Objects, version: str) -> 
 BASE = {version: kube(GOOD, version) for version in VERSIONS}
 
 
+@pytest.mark.slow
 @fuzzed(2)
 @given(mutated(hostile_services), versions, st.integers(0, len(GOOD)))
 @counted
@@ -217,6 +220,7 @@ OPTIONS = {
 }
 
 
+@pytest.mark.slow
 @fuzzed(2)
 @given(st.sampled_from(sorted(MODULES)).flatmap(lambda name: st.tuples(st.just(name), mutated(st.just(OPTIONS[name])))))
 @counted

@@ -16,8 +16,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import 
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputError, InputFile, to_utf8
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.listing import parse_table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.nftables import read_nftables
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.archive import unpack_archive
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.archive import unpack_archive
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
 from fuzz.budget import counted, fuzzed
 from hypothesis import given
 from hypothesis import strategies as st

@@ -222,6 +222,7 @@ def foreign_rules(state: Tables, desired: DesiredState) -> dict[str, Any]:
 names = st.deferred(lambda: st.sampled_from(sorted(desired_states())))
 
 
+@pytest.mark.slow
 @fuzzed(2)
 @given(states(), names, st.sampled_from((None, 3)))
 @counted

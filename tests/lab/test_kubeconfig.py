@@ -11,7 +11,7 @@ import subprocess
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api import read_api
 from live.binaries import binary
 from support.cluster_api import TOKEN, api_server
 from support.saved_forms import pack_files

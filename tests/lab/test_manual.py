@@ -56,7 +56,7 @@ def test_the_installation_and_the_task_of_the_readme(lab):
 
 
 def test_the_other_ways_to_install(lab):
-    text = (readme.TOP / "README.md").read_text(encoding="utf-8").partition("## Other ways to install")[2]
+    text = (readme.TOP / "docs/install.md").read_text(encoding="utf-8").partition("## Other ways to install")[2]
     lab.exec("ctl", "sh", "-ec", f"git init -q --bare -b main repository; git -C repository fetch -q --update-shallow "
                                  f"--depth=1 {readme.TOP} HEAD:main")
     text = text.replace("URL", f"file://{HOME}/repository")
@@ -77,15 +77,16 @@ def test_debugging_on_a_node(lab):
 
 
 def test_the_page_on_audits(lab):
-    whole, connected, first, second, merged = run_page(lab, "audit.md")
-    forked = run_line(lab, line_of("docs/audit.md", "--forks 50")).ok().stdout
+    [whole], [connected] = run_page(lab, "audit.md"), run_page(lab, "connections.md")
+    first, second, merged = run_page(lab, "fleets.md")
+    forked = run_line(lab, line_of("docs/fleets.md", "--forks 50")).ok().stdout
     assert all("3 nodes: 3 ok" in one for one in (whole, connected, merged, forked))
     assert "1 node: 1 ok" in first
     assert "2 nodes: 2 ok" in second
 
 
 def test_the_page_on_saved_files(lab):
-    [export] = re.findall(r"(?m)^kubectl get .*", (readme.TOP / "docs/files.md").read_text(encoding="utf-8"))
+    [export] = re.findall(r"(?m)^kubectl get .*", (readme.TOP / "docs/objects.md").read_text(encoding="utf-8"))
     lab.exec("ctl", "bash", "-c", export)
     assert "3 nodes: 3 ok" in lab.playbook("verify", nodenet_cluster_file="cluster.json").ok().stdout
     collected, _nothing, saved, _encrypted, planned = run_page(lab, "files.md")

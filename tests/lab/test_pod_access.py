@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_APPLIED
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import LABEL
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import DEFAULT_IMAGE
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.manifests import LABEL
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.variables import DEFAULT_IMAGE
 from lab import readme
 from support.balancer import balancer
 from support.short_certificate import kubeconfig_user

@@ -22,7 +22,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.store i
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiAccess, ApiClient, ApiError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.watch import Watcher
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.transport import connected
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.transport import connected
 from live.api_server import etcd, kube_apiserver
 from live.binaries import binary
 from support.balancer import balancer

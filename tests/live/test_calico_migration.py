@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api import read_api
 from live.api_server import etcd, kube_apiserver
 from support.agent import Agent
 from support.builders import kubernetes_node

@@ -18,7 +18,7 @@ from typing import Any
 
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.modules import commit_guard, node_agent
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive import agent_archive
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.agent_archive import agent_archive
 
 from support.node import Node, Result
 

@@ -10,7 +10,9 @@ import time
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import nf_tables as nf
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.busy import contention
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.netlink import (
     NETLINK_NETFILTER,
     Message,
@@ -26,6 +28,18 @@ _BANNED = table_request("inet", "banlist") + name_attribute(nf.SET_NAME, "banned
     nf.SET_ELEMENTS, attribute(1, attribute(nf.ELEMENT_KEY, attribute(1, bytes([198, 51, 100, 7])))))
 #: Adds an address to a set of its own table, and removes it again.
 BANS = ([(nf.NEW_ELEMENTS, nf.CREATE, _BANNED)], [(nf.DELETE_ELEMENTS, 0, _BANNED)])
+
+
+@contextmanager
+def through_copies() -> Iterator[None]:
+    """Let each module that starts during the block behave as on a node where no tool finishes."""
+    def starve(argv, _text, _patience, note=""):
+        raise contention.BusyError(f"starved{note}", argv)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(contention, "_run_directly", starve)
+        patch.setattr(contention._activity, "is_busy", lambda: True)
+        yield
 
 
 def own_chain(family: str, table: str) -> list[list[Message]]:

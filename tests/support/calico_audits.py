@@ -10,8 +10,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import AuditRequest, audit_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.objects import ClusterWorkloads
 
 CALICO_MODULES = ("calico_masq", "floating_ip", "service_loop_block")
 

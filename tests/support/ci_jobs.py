@@ -17,6 +17,7 @@ import yaml
 from support.user_repository import write_files
 
 FILES = {"github": ".github/workflows/nodenet.yml", "gitlab": ".gitlab/nodenet.yml"}
+PREVIEW_FILES = {ci: name.replace("nodenet.yml", "nodenet-preview.yml") for ci, name in FILES.items()}
 
 
 class Step(NamedTuple):
@@ -32,7 +33,7 @@ class Job:
 
     def __init__(self, repository: Path, ci: str, name: str, **secrets: str) -> None:
         self.repository = repository
-        document = yaml.safe_load((repository / FILES[ci]).read_text())
+        document = yaml.safe_load((repository / (PREVIEW_FILES if name == "preview" else FILES)[ci]).read_text())
         if ci == "github":
             steps = document["jobs"][name]["steps"]
             self.steps = [Step(step["run"], _with_secrets(step.get("env", {}), secrets), step.get("if") == "always()")

@@ -12,6 +12,7 @@ The program listens on all addresses. Each line of its standard input is a JSON 
 
 from __future__ import annotations
 
+import base64
 import json
 import math
 import random
@@ -19,6 +20,7 @@ import socket
 import ssl
 import subprocess
 import sys
+import tempfile
 import threading
 import time
 from collections.abc import Iterator, Mapping
@@ -106,6 +108,8 @@ class ClusterApi:
         self.faults: dict[str, list[int | str | None]] = {}
         #: The URL of :func:`api_server`, and the headers of the last request.
         self.host, self.request_headers = "", None
+        #: The entry of a kubeconfig for the server of :func:`tls_api_server`.
+        self.cluster: dict[str, str] = {}
         #: Path and query of each request.
         self.requests: list[tuple[str, dict[str, str]]] = []
         self.generation = 0
@@ -205,6 +209,19 @@ def api_server(lists: Lists, context: ssl.SSLContext | None = None) -> Iterator[
     for path, content in lists.items():
         api.set_list(path, *content)
     with _stopping(_Server(api, context, listener)):
+        yield api
+
+
+@contextmanager
+def tls_api_server(lists: Lists) -> Iterator[ClusterApi]:
+    """Run :func:`api_server` with TLS, without which the credentials of a kubeconfig are not sent."""
+    with tempfile.TemporaryDirectory() as name:
+        folder = Path(name)
+        create_certificates(folder)
+        context = tls((folder / "server.crt", folder / "server.key"), folder / "ca.crt")
+        authority = base64.b64encode((folder / "ca.crt").read_bytes()).decode()
+    with api_server(lists, context) as api:
+        api.cluster = {"server": api.host, "certificate-authority-data": authority}
         yield api
 
 

@@ -8,8 +8,8 @@ from __future__ import annotations
 import random
 from typing import NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.mtu import LARGE_PACKETS_LOST, MTU_TOO_LARGE
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.pairs import Predictions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.mtu import LARGE_PACKETS_LOST, MTU_TOO_LARGE
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.pairs import Predictions
 
 from support.connections import LONG
 from support.explain import explain

@@ -8,11 +8,11 @@ from __future__ import annotations
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE_REQUEST, pack, state_in
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.cause import NOT_DIAGNOSED, Cause
 from ansible_collections.metal.nodenet.plugins.modules import node_audit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import answer_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.follow import Follower
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.nodes import proxy_params
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.follow import Follower
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.nodes import proxy_params
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
 
 
 def read_state(node):

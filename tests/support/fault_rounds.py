@@ -12,11 +12,11 @@ import tempfile
 from collections.abc import Iterable, Mapping
 from typing import Any, NamedTuple
 
-from ansible_collections.metal.nodenet.plugins.module_utils.commands import packet_trace
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
 
 from support.connections import LONG, SHORT, Arrival
 from support.random_faults import Faults
+from support.traces import trace_state
 from support.wired_node import HOST, NODE, OUTSIDE, PORTS, REMOTE, Peer, WiredNode
 
 _CONNECTIONS = 4
@@ -96,7 +96,7 @@ def _compare(wired: WiredNode, state: KernelState, attempt: Attempt, faults: str
               "destination": attempt.destination, "destination_port": attempt.port,
               # A fault can change the route to the source, from which the trace would infer this.
               "in_interface": attempt.client.interface if source else None}
-    result = packet_trace.trace_state(state, params)
+    result = trace_state(state, params)
     text = "\n".join([faults, " ".join(map(str, params.values())), *result["summary"]])
     predicted, *others = {_arrival(wired, end) for end in result["ends"]}
     if others or len({end["works"] for end in result["ends"]}) > 1 or any(

@@ -5,10 +5,10 @@
 
 from __future__ import annotations
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.findings import with_measurements
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.measurement import Measurement
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.targets import peers_in
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.findings import with_measurements
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.measurement import Measurement
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.targets import peers_in
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
 
 
 def measured_audit(count, cut_off=(), small_mtu=(), names=(), detail="no reply in 2.5 s"):

@@ -13,7 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import MORE_PARTS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_kernel import KernelState
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import read_audit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import read_audit
 
 from support.calico_audits import request_for
 from support.kernel_trace import inside

@@ -9,9 +9,9 @@ import json
 
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import ProbeResponse
 from ansible_collections.metal.nodenet.plugins.modules import connection_probe
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.survey import Survey
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import answer_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.probes import Probes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.survey import Survey
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.probes import Probes
 
 from support.explain import follow, read_state
 

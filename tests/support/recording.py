@@ -10,12 +10,12 @@ import os
 import time
 from contextlib import contextmanager
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.change_log import ChangeLog
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.recorder import start_recorder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.background.client import SOCKET
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.api import read_api
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import Snapshot
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.api import read_api
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import Snapshot
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.change_log import ChangeLog
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.recorder import start_recorder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.background.client import SOCKET
 
 
 @contextmanager

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.pairs import Predictions
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.pairs import Predictions
 
 from support.explain import explain
 from support.network_audits import alarms_of, audit_states, captured, states_of

@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
 # Runs checks and tests in sections, and stops at the first section that fails.
 #
-#   check.sh lint          all static checks
-#   check.sh demo          the demo
-#   check.sh test          the fast static checks, and all tests that are not marked as slow
-#   check.sh slow [PART]   the demo with the built collection, and the slow tests, or a part of them such as 2/3
+#   check.sh lint                    all static checks
+#   check.sh demo                    the demo
+#   check.sh test [AREA...]          the fast static checks, and the tests that are not marked as slow
+#   check.sh slow PART [AREA...]     the demo with the built collection, and a part of the slow tests, such as 2/3
+#   check.sh changed PART DEADLINE   the other slow tests of the areas that the change touches, until the deadline
 #
 # The Makefile runs this script. It sets PATH, VENV and ANSIBLE_COLLECTIONS_PATH, and runs setup.sh first.
 set -euo pipefail
 
-what=${1:?usage: check.sh lint|demo|test|slow}
+what=${1:?usage: check.sh lint|demo|test|slow|changed}
 top=$(cd "$(dirname "$0")/../.." && pwd -P)
 : "${VENV:?use make}" "${ANSIBLE_COLLECTIONS_PATH:?use make}"
 cd "$top"
@@ -45,6 +46,8 @@ fast_checks() {
 }
 
 slow_checks() {
+    section 'complexity.py: no new or grown function is above the complexity 15'
+    python tests/tools/complexity.py
     section 'ansible-lint: playbooks, roles and metadata'
     ansible-lint --nocolor
     section 'ansible-test: all sanity tests'
@@ -52,6 +55,8 @@ slow_checks() {
     section 'antsibull-docs: documentation of plugins and roles'
     antsibull-docs lint-collection-docs --plugin-docs --skip-rstcheck --validate-collection-refs=all \
         --disallow-unknown-collection-refs --check-extra-docs-refs .
+    section 'mkdocs: the site of the manual'
+    mkdocs build --strict --site-dir "$work/site"
     section 'antsibull-changelog: changelog fragments'
     antsibull-changelog lint
     section 'mutate.py: the faults of "make mutations" fit the code'
@@ -63,7 +68,7 @@ slow_checks() {
 # Build the collection, and install it with its dependencies, but without this checkout, into $work/user.
 install_collection() {
     ansible-galaxy collection build --output-path "$work" .
-    if tar -tzf "$work"/*.tar.gz | grep -E '^(\.git|\.ci|\.venv)(/|$)|__pycache__'; then
+    if tar -tzf "$work"/*.tar.gz | grep -E '^(\.git|\.ci|\.venv|site)(/|$)|__pycache__'; then
         echo 'The collection must not contain these files. Add them to build_ignore in galaxy.yml.' >&2
         exit 1
     fi
@@ -86,9 +91,15 @@ demo() {
 
 # ---- tests ----
 
+# select_areas [AREA...]: sets the options of pytest. Without an area, all tests run
+select_areas() {
+    [ $# = 0 ] || python tests/tools/areas.py check "$@"
+    areas=("${@/#/--area=}")
+}
+
 # Tests wait for the kernel now and then, so run more processes than there are cores.
 run_pytest() {
-    pytest -n $(($(nproc) + 1)) --dist worksteal --durations 15 "$@"
+    pytest -n $(($(nproc) + 1)) --dist worksteal --durations 15 "${areas[@]}" "$@"
 }
 
 case $what in
@@ -102,19 +113,33 @@ case $what in
         demo playbooks playbooks/demo.yml
         ;;
     test)
+        select_areas "${@:2}"
         fast_checks
         section 'pytest: unit tests'
-        pytest -n "$(nproc)" --dist worksteal -m 'not slow' tests/unit tests/conformance/render
+        pytest -n "$(nproc)" --dist worksteal "${areas[@]}" -m 'not slow' tests/unit tests/conformance/render
         # These fork for each run of a module, which is faster without the unit tests in memory.
         section 'pytest: the other tests that are not marked as slow'
         run_pytest -m 'not slow' --ignore tests/unit --ignore tests/conformance/render tests
         ;;
     slow)
+        select_areas "${@:3}"
         section 'the demo, with the built and installed collection'
         install_collection
         as_user demo "$work/user/ansible_collections/metal/nodenet/playbooks" metal.nodenet.demo
         section "pytest: slow tests, part ${2:-1/1}"
         run_pytest -m slow --part "${2:-1/1}" tests
+        ;;
+    changed)
+        touched=$(python tests/tools/areas.py changed)
+        if [ -z "$touched" ]; then
+            echo 'The change touches no area.'
+            exit 0
+        fi
+        # shellcheck disable=SC2086  # several words
+        select_areas $touched
+        section "pytest: slow tests of $touched, without part $2, for $((${3:?} - $(date +%s))) seconds"
+        # Only this distribution keeps the order. 5 is the exit code of pytest if it has selected no test.
+        run_pytest --dist load --maxschedchunk 1 -m slow --after-part "$2" --deadline "$3" tests || [ $? = 5 ]
         ;;
     *)
         printf 'unknown: %s\n' "$what" >&2

@@ -12,7 +12,11 @@ from collections.abc import Iterable
 from pathlib import Path
 
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import Code
-from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes, definitions, readiness_codes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.all_codes import (
+    audit_codes,
+    definitions,
+    readiness_codes,
+)
 
 _DOCS = Path(__file__).resolve().parents[2] / "docs"
 #: The generated text follows a line with this comment, in any page.

@@ -21,7 +21,11 @@ from pathlib import Path
 from typing import Any
 
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import NODE_VARIABLES, prefix_of, role_variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import (
+    NODE_VARIABLES,
+    prefix_of,
+    role_variables,
+)
 
 TOP = Path(__file__).resolve().parents[2]
 NAMESPACE = "metal.nodenet."

@@ -31,7 +31,8 @@ clean() {
         checkout=$(printf %s "$top" | sha1sum | cut -c1-6)
         podman ps --all --quiet --filter "label=metal.nodenet=$checkout" | xargs -r podman rm --force --time 0
     fi
-    rm -rf "$VENV" "$top/.mypy_cache" "$top/.pytest_cache" "$top/.ruff_cache" "$top/.hypothesis" "$top/.ansible"
+    rm -rf "$VENV" "$top/.mypy_cache" "$top/.pytest_cache" "$top/.ruff_cache" "$top/.hypothesis" "$top/.ansible" \
+        "$top/site"
     find "$top" -name __pycache__ -type d -prune -exec rm -rf {} +
 }
 
@@ -143,10 +144,10 @@ install_collections() {
     printf '%s\n' "$required" >"$installed"
 }
 
-# For tests/integration/test_ansible_versions.py, so that the tests need no network access.
+# For tests/integration/change/test_ansible_versions.py, so that the tests need no network access.
 install_old_ansible() {
-    case $what in test) versions=2.18 ;; slow) versions="2.18 2.16" ;; *) return 0 ;; esac
-    for version in $versions; do "$VENV/bin/python" "$top/tests/tools/other_ansible.py" "$version" >/dev/null; done
+    [ "$what" = slow ] || return 0
+    for version in 2.18 2.16; do "$VENV/bin/python" "$top/tests/tools/other_ansible.py" "$version" >/dev/null; done
 }
 
 # Ansible finds this checkout because of ANSIBLE_COLLECTIONS_PATH=$VENV/collections, Python because of the .pth file.

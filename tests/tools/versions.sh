@@ -27,21 +27,21 @@ test_oldest_ansible() (
     export PYTHONPATH
     "$top/tests/tools/check.sh" demo
     cd "$top/tests/integration"
-    pytest -q -n 2 --dist worksteal ../unit/plugin_utils/test_settings.py test_fleet_ci.py \
-        test_inventory.py \
-        test_fleet_apply.py::test_plan_apply_verify_heal_restore_roll_back_and_remove \
-        test_fleet_apply.py::test_probes_run_on_the_node_or_the_controller \
-        test_explain.py::test_the_playbook_with_live_unreachable_and_saved_nodes \
-        test_fleet_workloads.py::test_the_archive_of_a_cluster_has_its_faults_but_no_secrets \
-        test_roles.py::test_prerequisites_set_and_keep_the_sysctls \
-        test_follow_role.py::test_without_systemd_the_suggested_command_works \
-        test_molecule_guards.py::test_the_users_variables_apply_except_those_that_lead_to_real_machines
+    pytest -q -n 2 --dist worksteal ../unit/plugin_utils/test_settings.py change/test_fleet_ci.py \
+        change/test_inventory.py \
+        change/test_fleet_apply.py::test_plan_apply_verify_heal_restore_roll_back_and_remove \
+        change/test_fleet_apply.py::test_probes_run_on_the_node_or_the_controller \
+        diagnose/test_explain.py::test_the_playbook_with_live_unreachable_and_saved_nodes \
+        diagnose/test_fleet_workloads.py::test_the_archive_of_a_cluster_has_its_faults_but_no_secrets \
+        write/test_roles.py::test_prerequisites_set_and_keep_the_sysctls \
+        follow/test_follow_role.py::test_without_systemd_the_suggested_command_works \
+        change/test_molecule_guards.py::test_the_users_variables_apply_except_those_that_lead_to_real_machines
 )
 
 test_oldest_libraries() {
     local libraries=$VENV/oldest-libraries
     python -m pip install --quiet --disable-pip-version-check --no-deps --upgrade --target "$libraries" urllib3==1.26.12
-    PYTHONPATH=$libraries pytest -q "$top/tests/live/test_api_access.py" "$top/tests/integration/test_api_limits.py"
+    PYTHONPATH=$libraries pytest -q "$top/tests/live/test_api_access.py" "$top/tests/integration/change/test_api_limits.py"
 }
 
 # Run a shell command in a container with this checkout, read-only, and the Python packages.
@@ -95,8 +95,9 @@ install_packages
 in_container 'python3 -m ansible playbook --version'
 section 'pytest: unit tests, and tests of plugins with ansible-playbook'
 in_container 'python3 -m pytest -p no:cacheprovider -q -n 2 tests/unit/plugin_utils tests/unit/connection \
-    tests/unit/filter tests/unit/cluster tests/integration/test_ansible.py tests/integration/test_netns_connection.py \
-    tests/integration/test_fleet_verify.py::test_a_failed_node_hides_no_result'
+    tests/unit/filter tests/unit/cluster tests/integration/write/test_ansible.py \
+    tests/integration/write/test_netns_connection.py \
+    tests/integration/diagnose/test_fleet_verify.py::test_a_failed_node_hides_no_result'
 section 'ansible-builder: an execution environment'
 build_environment
 section 'the demo, in the execution environment'

@@ -45,7 +45,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.table
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.restore.inputs import restore_inputs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.meaning import same_rule
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_files
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_files
 from support.builders import endpoint, endpoint_slice, render, service
 from support.felix_iptables import floating_ips, host_ips, service_loops
 from support.node import LOCK, Node, node
@@ -245,7 +245,7 @@ def test_foreign_comments_can_have_any_bytes() -> None:
         read_cidrs(["10.96.0.0/12"])[0], ServiceLoopOptions(), "ipv4"
     )
     (one,) = restore_inputs(plan_family(current, wanted))
-    assert "-I cali-FORWARD 2 " in one
+    assert "\n-A cali-FORWARD " in one
     assert "\udcff" not in one
 
 

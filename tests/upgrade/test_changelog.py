@@ -9,6 +9,7 @@ import shutil
 import subprocess
 import sys
 
+import pytest
 import yaml
 from packaging.version import Version
 from support.fleet import TOP
@@ -21,6 +22,7 @@ def test_the_version_of_the_collection_is_the_newest_in_the_changelog():
     assert yaml.safe_load((TOP / "galaxy.yml").read_text())["version"] == max(releases, key=Version), ADVICE
 
 
+@pytest.mark.slow
 def test_the_page_is_up_to_date(tmp_path):
     shutil.copytree(TOP / "changelogs", tmp_path / "changelogs")
     shutil.copy(TOP / "galaxy.yml", tmp_path)

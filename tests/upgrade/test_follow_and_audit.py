@@ -16,8 +16,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client i
 from ansible_collections.metal.nodenet.plugins.module_utils.files.content import InputFile
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capture import CapturedState, capture
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import read_collected
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import audit_data, merge_audits
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import read_collected
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import audit_data, merge_audits
 from support.agent import Agent
 from support.cluster_api import PATHS, cluster_api
 from support.fleet import Fleet

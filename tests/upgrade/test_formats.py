@@ -20,7 +20,6 @@ from ansible_collections.metal.nodenet.plugins.action.follow_configuration impor
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.follow.followed import FollowedObjects
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import Configuration
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.changes import LogEntry
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import RULES_STALE
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kept_fields import KEPT_FIELDS, MARKER_KIND
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import (
     ContainerPort,
@@ -45,14 +44,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_capt
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.health_checks import HealthAnswer
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.parts.sysctls import AUDITED_SYSCTLS
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.state import NodeState
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.drift import RULES_STALE
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
 from ansible_collections.metal.nodenet.plugins.module_utils.state_dir import StateDir
 from ansible_collections.metal.nodenet.plugins.module_utils.stored import formats
-from ansible_collections.metal.nodenet.plugins.plugin_utils.audit.collected import Collected
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.runs import save_last_run
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import audit_data
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import WORKLOAD_FIELDS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import WORKLOAD_FIELDS
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.collected import Collected
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import audit_data
 from support.builders import service
 from support.node import node
 from upgrade.record import record, stored_files

@@ -15,8 +15,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce impor
     reduce_items,
 )
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import CLUSTER_SNAPSHOT
-from ansible_collections.metal.nodenet.plugins.plugin_utils.files import sha256_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.plan_file import is_planned_input
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.plan_file import is_planned_input
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.files import sha256_of
 from support.builders import service
 from support.calico_clusters import assemble
 

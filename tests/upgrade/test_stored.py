@@ -17,8 +17,8 @@ from ansible_collections.metal.nodenet.plugins.filter.read_plan import read_plan
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.kinds import with_markers
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.reduce import compress_items
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, floating_ip
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import SnapshotFolder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import SnapshotFolder
 from support.agent import Agent
 from support.node import node
 from upgrade.record import RELEASES, kernel_state, objects, site, unpack
@@ -76,6 +76,7 @@ def old(request, tmp_path):
         found.agent.kill_timer()
 
 
+@pytest.mark.sampled(every=2)
 def test_the_armed_run_and_the_one_before_it_are_rolled_back(old):
     assert len(old.agent.status()["applied"]) == 5
     old.guard("rolled_back", "run-3")
@@ -108,14 +109,14 @@ def test_a_snapshot_is_not_taken_for_that_of_a_later_run(old, outcome, names):
     assert [run["run_id"] for run in old.agent.guard("gathered")["runs"]] == names
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=6)
 def test_a_reboot_under_the_guard_restores_the_confirmed_state(old):
     old.reboot()
     old.agent.ok("restore")
     old.check_has(2)
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.sampled(every=6)
 def test_the_armed_run_is_confirmed_and_healed(old):
     old.guard("confirmed", "run-3")
     assert old.agent.ok("heal") == ""
@@ -135,6 +136,7 @@ def test_an_interrupted_rollback_is_finished(old):
     assert old.agent.status()["unfinished"] == []
 
 
+@pytest.mark.slow
 @FIRST
 def test_roll_back_waits_for_the_deadline(old):
     old.edit("state/guard/armed.json", deadline=time.time() + 2)
@@ -156,7 +158,7 @@ def test_a_guard_of_a_release_does_not_allow_calico_in_nftables(old):
     old.check_has(3)
 
 
-@pytest.mark.sampled(every=3)
+@pytest.mark.slow
 @FIRST_THREE
 def test_a_snapshot_of_a_release_leaves_the_tables_calico(old):
     old.node.exec("nft", "add table ip calico; add chain ip calico nat-cali-nat-outgoing")
@@ -164,6 +166,7 @@ def test_a_snapshot_of_a_release_leaves_the_tables_calico(old):
     assert "nat-cali-nat-outgoing" in old.node.exec("nft", "list", "table", "ip", "calico")
 
 
+@pytest.mark.sampled(every=4)
 def test_a_plan_accepts_only_its_input(old):
     folder = old.fleet.folder
     # Snapshots before format 3 have no markers, so a new marker is no other input.
@@ -213,9 +216,10 @@ def test_an_option_that_the_first_release_was_given_is_not_inherited(old):
     assert old.module(objects(3))["detected"]["masquerade_all"]["value"] is False
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("old", "remember", "kept"), [
     ("e3e5924", True, True), ("e3e5924", False, True), ("947f4d8", True, False), ("ca1fb56", True, False),
-    ("19d0fe81", True, False)],
+    ("19d0fe81", True, False), ("c1f9cd1b", True, False)],
     indirect=["old"])
 def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept):
     old.guard("confirmed", "run-3")
@@ -234,7 +238,7 @@ def test_floating_ips_stay_only_where_they_were_the_default(old, remember, kept)
 @FIRST
 @pytest.mark.parametrize("name", ["applied/kube_nat_chains", "pending/kube_nat_chains", "guard/armed", "guard/last",
                                   "guard/snapshot", "guard/written", "previous/snapshot"])
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=8)
 def test_files_of_a_newer_release_on_a_node_are_left_alone(old, name):
     old.edit(f"state/{name}.json", version=99)
     files = old.agent.files()

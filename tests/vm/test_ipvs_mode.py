@@ -12,7 +12,6 @@ from contextlib import contextmanager
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit import STATE_REQUEST, pack, state_in
-from ansible_collections.metal.nodenet.plugins.module_utils.commands.packet_trace import trace_state
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.readiness.ipvs import forwarding_findings
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.ipvs import read_ipvsadm
 from ansible_collections.metal.nodenet.plugins.modules import ipvs_cleanup, nftables_readiness, node_audit
@@ -21,6 +20,7 @@ from live.kube_proxy import Proxy, kube_proxy
 from support.audits import alarms, audit_live
 from support.builders import endpoint, endpoint_slice, service
 from support.cluster_api import cluster_api
+from support.traces import trace_state
 from support.waiting import wait_until
 from support.wired_node import BRIDGED, HOST, NODE, NODE2, OUTSIDE, POD_NETWORK, REMOTE, ROUTED, wired_node
 

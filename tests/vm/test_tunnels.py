@@ -8,9 +8,9 @@ from __future__ import annotations
 import subprocess
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.answer import format_answer
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.names import parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.question import look_up
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import format_answer
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
 from support.probes import explain_with_packets
 from support.seen import everywhere
 from support.tunnel_cluster import HOST_GW, tunnel_cluster

@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from ansible.plugins.action import ActionBase
-from ansible_collections.metal.nodenet.plugins.plugin_utils.molecule.variables import read_host
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.variables import read_host
 
 
 class ActionModule(ActionBase):

@@ -46,9 +46,14 @@ jobs:
 
   # Reads the real nodes, and changes no rules. Only this job gets the secrets of the environment.
   plan:
-    if: github.event_name != 'pull_request'
+    if: >-
+      github.event_name != 'pull_request'
+      && github.ref == format('refs/heads/{0}', github.event.repository.default_branch)
     needs: molecule
-    runs-on: self-hosted
+    # A pull request can ask for any label, so only a runner group keeps it off this runner. Limit the group to the
+    # workflow OWNER/REPOSITORY/.github/workflows/nodenet.yml@refs/heads/DEFAULT_BRANCH before you add a runner.
+    runs-on:
+      group: nodenet-cluster
     environment: nodenet-cluster
     concurrency: nodenet-cluster
     timeout-minutes: 60

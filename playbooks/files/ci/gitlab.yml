@@ -4,9 +4,10 @@
 
 # Runs the code of a merge request. Give it nothing that reaches the cluster.
 nodenet-molecule:
+  # Select the same kind of pipeline as your other jobs: for branches or for merge requests. Otherwise a push starts
+  # two pipelines, and only one of them decides whether the change can be merged.
   rules:
-    - if: $CI_PIPELINE_SOURCE == "merge_request_event"
-    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
+    - if: $CI_COMMIT_BRANCH
   tags: [nodenet-molecule]
   timeout: 30 minutes
   before_script:
@@ -35,8 +36,13 @@ nodenet-molecule:
 # Reads the real nodes, and changes no rules. Only this job gets the variables of the environment.
 nodenet-plan:
   rules:
-    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH
-  needs: [nodenet-molecule]
+    - if: $CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_COMMIT_REF_PROTECTED == "true"
+  # Take no files from a runner that has run the code of merge requests.
+  needs:
+    - job: nodenet-molecule
+      artifacts: false
+  cache: []
+  # The runner must be protected. Otherwise a merge request can ask for this tag, too.
   tags: [nodenet-cluster]
   environment:
     name: nodenet-cluster

@@ -6,12 +6,13 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
+from dataclasses import replace
 from functools import partial
 
 from ..felix.names import TABLE as CALICO_TABLE
 from ..netfilter.errors import NetfilterError
 from ..reconcile.context import RunContext
+from ..reconcile.dataplane import Dataplane
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.detection import detect_options, result_of_run
 from ..reconcile.failure import ReconcileError
@@ -27,6 +28,7 @@ from .commit_confirm import guard
 from .commit_confirm.confirm import finish_confirmation
 from .contradictions import contradictions
 from .earlier_runs import last_configuration, read_earlier_runs, record_run
+from .entry_records import record_entries
 from .healing.markers import find_markers
 from .installed_agent import check_agent, formats_of, reads_current_formats
 from .last_applied import Configuration
@@ -40,6 +42,7 @@ def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, 
     options = context.options
     if options.state in ("rendered", "gathered") or options.saves:
         found = detect_options(module, params, context, EarlierRuns())
+        context = context.with_options(found.run_options)
         build = partial(module.build, found.params, found.objects, context)
         return result_of_run(found, context, partial(run, context, build))
     state_dir = StateDir(options.state_dir)
@@ -49,59 +52,129 @@ def run_session(module: ModuleDefinition[ModuleOptions], params: ModuleOptions, 
         if not options.check_mode:
             finish_confirmation(state_dir)
         earlier = read_earlier_runs(state_dir, module.name, options.guard is not None)
-        found = detect_options(module, params, context, earlier)
-        return result_of_run(found, context, partial(_run, module, found, state_dir, context))
+        # No variable may keep the detection, so that the session can release its objects.
+        return _Session(module, detect_options(module, params, context, earlier), state_dir, context).run()
 
 
-def _run(module: ModuleDefinition[ModuleOptions], found: Detection[ModuleOptions], state_dir: StateDir,
-         context: RunContext) -> RunResult:
-    options = context.options
-    configuration = Configuration.of(module.name, found.params, found.explicit)
-    stored = last_configuration(state_dir, module.name, options.guard is not None)
+def _lock(state_dir: StateDir, options: RunOptions, module: str) -> contextlib.AbstractContextManager[None]:
+    """Lock the state directory, unless nothing is written. Without the directory, the node has no guard or agent."""
+    if options.check_mode or not (options.remember or options.guard is not None or state_dir.exists()):
+        return contextlib.nullcontext()
+    return locked(state_dir, f"module {module}")
 
-    def before_write() -> None:
-        state_dir.check_versions()
-        if options.remember:
-            check_agent(state_dir)
-        if options.guard is not None:
-            _check_guard_can_roll_back(state_dir, module, found, context)
-        guard.begin_write(state_dir, options.guard, module.name)
 
-    cache, cached = None, None
-    if module.facts is not None and found.newer is None and is_cacheable(state_dir, configuration):
-        cache = ResultCache(state_dir, configuration, module.facts(found.params, context.node))
+class _Session:
+    """One run on a node, after its options were detected. The caller holds the lock."""
+
+    def __init__(self, module: ModuleDefinition[ModuleOptions], detection: Detection[ModuleOptions],
+                 state_dir: StateDir, context: RunContext) -> None:
+        self._module, self._detection, self._state_dir = module, detection, state_dir
+        self._context = context.with_options(detection.run_options)
+        self._params, self._options = detection.params, self._context.options
+        self._is_guarded = self._options.guard is not None
+        #: What the node will store. The steps add what they learn from the rules.
+        self._configuration = Configuration.of(module.name, detection.params, detection.explicit)
+        self._stored = last_configuration(state_dir, module.name, self._is_guarded)
+
+    def run(self) -> RunResult:
+        """Compare or write the rules, and store what later runs need."""
+        return result_of_run(replace(self._detection, objects=None), self._context, self._carry_out)
+
+    def _carry_out(self) -> RunResult:
+        options, cache = self._options, self._cache()
+        result = self._cached_result(cache) or self._reconcile()
+        if result.plans and options.state == "present":
+            self._configuration = self._configuration._replace(kept=self._module.kept(self._params, result.plans[0]))
+        if cache and not (options.check_mode and result.changed):
+            cache.write(result, self._context.warnings, self._configuration.kept)
+        if options.check_mode:
+            result = self._with_review(result)
+        else:
+            self._record()
+        if options.state == "present":
+            self._configuration = self._configuration._replace(markers=find_markers(result))
+            if options.check_mode:
+                result = self._with_option_changes(result)
+        self._context.warnings += contradictions(self._module, self._detection, self._context, self._stored,
+                                                 self._configuration, bool(result.summary and result.summary.changed))
+        return result._replace(remembered=self._store(result)) if options.remember else result
+
+    def _cache(self) -> ResultCache | None:
+        facts = self._module.facts
+        if facts is None or self._detection.newer is not None or not is_cacheable(self._state_dir, self._configuration):
+            return None
+        return ResultCache(self._state_dir, self._configuration, facts(self._params, self._context.node))
+
+    def _cached_result(self, cache: ResultCache | None) -> RunResult | None:
+        if cache is None:
+            return None
+        remember = self._options.remember
         # A configuration that is not stored yet needs markers, and an interrupted run has left stale flows.
-        must_store = options.remember and not last_applied.is_stored(state_dir, configuration,
-                                                                     options.guard is not None)
-        if not must_store and not is_interrupted():
-            cached = cache.read(context, stored.kept if options.remember else None)
-    # The plan for a shared table decides how much of it is read.
-    if found.table and not cached and module.absent_part is None:
-        context.read_ahead(found.table)
-    done = cached or run(context, partial(module.build, found.params, found.objects, context), before_write)
-    if done.plans and options.state == "present":
-        configuration = configuration._replace(kept=module.kept(found.params, done.plans[0]))
-    if cache and not (options.check_mode and done.changed):
-        cache.write(done, context.warnings, configuration.kept)
-    if not options.check_mode:
-        record_run(module.name, found)
-    elif module.review and found.params.review:
-        done = done._replace(review=module.review(found, context, done.plans))
-    if options.state == "present":
-        configuration = configuration._replace(markers=find_markers(done))
-    if options.check_mode and options.state == "present":
+        must_store = remember and not last_applied.is_stored(self._state_dir, self._configuration, self._is_guarded)
+        if must_store or is_interrupted():
+            return None
+        return cache.read(self._context, self._stored.kept if remember else None)
+
+    def _reconcile(self) -> RunResult:
+        # The plan for a shared table decides how much of it is read.
+        if self._detection.table and self._module.absent_part is None:
+            self._context.read_ahead(self._detection.table)
+        return run(self._context, self._build, self._before_write)
+
+    def _build(self) -> Dataplane:
+        objects = self._detection.objects
+        if self._module.has_services and not self._params.review:
+            # Services take much memory, which the rules can use again. A rare later step reads the file once more.
+            self._detection = replace(self._detection, objects=None)
+        return self._module.build(self._params, objects, self._context)
+
+    def _before_write(self) -> None:
+        """Raise ``StateError`` if this run must not change the node. Otherwise tell the guard that it does."""
+        self._state_dir.check_versions()
+        if self._options.remember:
+            check_agent(self._state_dir)
+        if self._is_guarded:
+            _check_guard_can_roll_back(self._state_dir, self._module, self._detection, self._context)
+        guard.begin_write(self._state_dir, self._options.guard, self._module.name)
+
+    def _with_review(self, result: RunResult) -> RunResult:
+        if self._module.review and self._params.review:
+            return result._replace(review=self._module.review(self._detection, self._context, result.plans))
+        return result
+
+    def _with_option_changes(self, result: RunResult) -> RunResult:
         # Runs that store no configuration may have changed the rules since the last one was stored.
-        replaced = stored if options.remember else Configuration(module.name, None)
-        changes = option_changes(replaced, configuration,
-                                 module.observed_changes(found.params, context.node, done.plans))
-        done = done._replace(option_changes=changes or None)
-    context.warnings += contradictions(module, found, context, stored, configuration,
-                                       bool(done.summary and done.summary.changed))
-    if not options.remember:
-        return done
-    if options.state == "absent" and options.families:
-        configuration = stored.without_families(options.families)
-    return done._replace(remembered=_store(state_dir, configuration, options, done, before_write))
+        replaced = self._stored if self._options.remember else Configuration(self._module.name, None)
+        observed = self._module.observed_changes(self._params, self._context.node, result.plans)
+        return result._replace(option_changes=option_changes(replaced, self._configuration, observed) or None)
+
+    def _record(self) -> None:
+        """Record what later runs need to know of a run whose desired state the node now has."""
+        detection, stored = self._detection, self._stored
+        if detection.changes_entries:
+            self._before_write()
+        record_run(stored.module, detection)
+        if detection.record:
+            record_entries(self._state_dir, stored.module, detection.record(), stored.params is not None)
+
+    def _store(self, result: RunResult) -> bool:
+        """Store the last-applied configuration, except in check mode. Return True if it differs from the stored one."""
+        options, configuration = self._options, self._configuration
+        if options.state == "absent" and options.families:
+            configuration = self._stored.without_families(options.families)
+        try:
+            configuration, cluster_file = last_applied.refer_to_copy(self._state_dir, configuration)
+            if last_applied.is_stored(self._state_dir, configuration, self._is_guarded):
+                return False
+            if not options.check_mode:
+                self._before_write()
+                last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
+            return True
+        except NetfilterError as error:
+            if options.check_mode or not result.changed:
+                raise
+            raise ReconcileError("the rules were changed and stay, but the node could not store its last-applied "
+                                 f"configuration: {error}", {"changed": True, "rolled_back": False}) from None
 
 
 def _check_guard_can_roll_back(state_dir: StateDir, module: ModuleDefinition[ModuleOptions],
@@ -125,28 +198,3 @@ def _check_guard_can_roll_back(state_dir: StateDir, module: ModuleDefinition[Mod
     else:
         return
     raise StateError(f"guard: {problem}. Confirm that run or roll it back, then arm a new guard.")
-
-
-def _lock(state_dir: StateDir, options: RunOptions, module: str) -> contextlib.AbstractContextManager[None]:
-    """Lock the state directory, unless nothing is written. Without the directory, the node has no guard or agent."""
-    if options.check_mode or not (options.remember or options.guard is not None or state_dir.exists()):
-        return contextlib.nullcontext()
-    return locked(state_dir, f"module {module}")
-
-
-def _store(state_dir: StateDir, configuration: Configuration, options: RunOptions, done: RunResult,
-           before_write: Callable[[], None]) -> bool:
-    """Store the last-applied configuration, except in check mode. Return True if it differs from the stored one."""
-    try:
-        configuration, cluster_file = last_applied.refer_to_copy(state_dir, configuration)
-        if last_applied.is_stored(state_dir, configuration, options.guard is not None):
-            return False
-        if not options.check_mode:
-            before_write()
-            last_applied.store(state_dir, configuration, options.guard is not None, cluster_file)
-        return True
-    except NetfilterError as error:
-        if options.check_mode or not done.changed:
-            raise
-        raise ReconcileError("the rules were changed and stay, but the node could not store its last-applied "
-                             f"configuration: {error}", {"changed": True, "rolled_back": False}) from None

@@ -10,7 +10,7 @@ from typing import Any, NamedTuple
 
 from ..cluster.own_node import own_node_name
 from ..diagnosis.cause import NOT_DIAGNOSED
-from ..diagnosis.summary import SUMMARY, Summary
+from ..diagnosis.summary import Summary
 from ..finding import NOTE, WARNING, Code, Finding, Message, text_of
 from ..kube_proxy.module import KUBE_NAT_CHAINS
 from ..netfilter.plan.tables import RULE_IN_FRONT
@@ -18,11 +18,11 @@ from ..node_state.from_files import SavedState
 from ..node_state.state import NodeState
 from ..reconcile.dataplane import PlanSummary
 from ..reconcile.differences import Differences
-from ..reconcile.result import RunResult
+from ..reconcile.drift import findings_of
+from ..reconcile.result import SUMMARY, RunResult
 from .changes import Changes, services_in
 from .comparison import Compared, Comparison
 from .diagnosed import diagnose_node
-from .drift import findings_of
 from .incomplete import audit_incomplete
 from .unmatched import Unmatched, find_unmatched
 from .window import Window

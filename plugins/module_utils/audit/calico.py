@@ -23,10 +23,10 @@ from ..netfilter.kernel.programs import PROXY_PROGRAMS
 from ..netfilter.model import IPV4, IPV6
 from ..netfilter.nftables.model import NFT_FAMILIES
 from ..node_state.state import NodeState
+from ..reconcile.backends import audit_context, shared_families
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection
 from ..reconcile.states import ModuleOptions
-from .backends import audit_context, shared_families
 
 _CHAINS = ("cali-",)
 

@@ -11,6 +11,7 @@ from functools import partial
 from typing import Any, NamedTuple
 
 from ..cluster.kinds import MissingKindError
+from ..cluster.unread import with_checked_kinds
 from ..diagnosis.proxy_rules import OTHER_PROXY
 from ..felix.options import CalicoOptions
 from ..finding import INFO, WARNING, Code, Message
@@ -24,16 +25,15 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import PROXY_PROGRAMS, describe
 from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
+from ..reconcile.backends import PROXY_CHAINS, audit_context
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.detection import detect_options, result_of_run
 from ..reconcile.result import RunResult
 from ..reconcile.run import run
 from ..reconcile.states import ModuleOptions
-from .backends import PROXY_CHAINS, audit_context
 from .calico import calico_context, expects_calico, old_chains, without_unused_ipv6
 from .services import ServiceComparison
-from .unread import with_checked_kinds
 from .window import States
 
 CALICO_NOT_PLANNED = Code(

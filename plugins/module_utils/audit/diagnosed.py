@@ -19,8 +19,8 @@ from ..kube_proxy.versions import PROXY_VERSIONS
 from ..netfilter.errors import NetfilterError
 from ..netfilter.model import IPV4
 from ..node_state.state import NodeState
+from ..reconcile.backends import PROXY_CHAINS, audit_context
 from ..reconcile.definition import Detection
-from .backends import PROXY_CHAINS, audit_context
 from .comparison import Compared, Comparison
 
 

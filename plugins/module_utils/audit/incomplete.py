@@ -41,13 +41,13 @@ from ..netfilter.saved.tools import NEEDED_TABLES
 from ..node_state.from_files import SavedState, unsaved_tables
 from ..node_state.parts.nft_tables import NFT_TABLES, RULESET_FILE
 from ..node_state.state import NodeState
+from ..reconcile.backends import PROXY_CHAINS, audit_context
 from ..reconcile.definition import EarlierRuns
+from ..reconcile.drift import RULES_MISSING
 from ..reconcile.result import RunResult
-from .backends import PROXY_CHAINS, audit_context
 from .calico import has_chains
 from .comparison import Comparison
 from .diagnosed import diagnose_node
-from .drift import RULES_MISSING
 
 _NOT_SHOWN = ("iptables-save cannot show {} because of native rules, and nft does not list all details. "
               "metal.nodenet.collect saves all that an audit needs")

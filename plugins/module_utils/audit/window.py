@@ -8,6 +8,7 @@ from __future__ import annotations
 import itertools
 from collections import defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from functools import cached_property
 from typing import Any
 
 from ..cluster.kinds import kinds_read, markers
@@ -31,23 +32,36 @@ class Window:
                 self._states[_group(item)][0][key] = item
         #: The services that may have had further states. An empty name stands for all other objects.
         self.incomplete: set[str] = set()
-        for change in (change for change in changes if change.time >= start):
-            for group in {_group(item) for item in (objects.get(change.key), change.value) if item}:
-                state = {key: item for key, item in self._states[group][-1].items() if key != change.key}
-                if change.value and _group(change.value) == group:
-                    state[change.key] = change.value
-                self._states[group].append(state)
-                if change.how == LIST:
-                    self.incomplete.add(group[0])
-            objects[change.key] = change.value
-        changed = {name for (name, _kind), states in self._states.items() if name and len(states) > 1}
-        #: The Services and EndpointSlices of the services that had only one state.
-        self.unchanged = [item for (name, _kind), states in self._states.items() if name and name not in changed
-                          for item in states[0].values()]
-        #: The other services. kube-proxy learns of a Service and of its EndpointSlices in any order.
-        self.changing: dict[str, States] = {
-            name: [[*service.values(), *slices.values()] for service, slices in itertools.product(
-                *(reversed(self._states[name, kind]) for kind in SERVICE_KINDS))] for name in sorted(changed)}
+        for change in changes:
+            if change.time >= start:
+                self._add_states(change, objects.get(change.key))
+                objects[change.key] = change.value
+        #: The services that had several states.
+        self.changing = {name: self._states_of(name) for name in self._changed_services()}
+
+    def _add_states(self, change: LogEntry, previous: Any) -> None:
+        """Add a state to the group that an object was in, and to the one that it is in now."""
+        for group in {_group(item) for item in (previous, change.value) if item}:
+            state = {key: item for key, item in self._states[group][-1].items() if key != change.key}
+            if change.value and _group(change.value) == group:
+                state[change.key] = change.value
+            self._states[group].append(state)
+            if change.how == LIST:
+                self.incomplete.add(group[0])
+
+    def _changed_services(self) -> list[str]:
+        return sorted({name for (name, _kind), states in self._states.items() if name and len(states) > 1})
+
+    def _states_of(self, name: str) -> States:
+        # kube-proxy learns of a Service and of its EndpointSlices in any order.
+        pairs = itertools.product(*(reversed(self._states[name, kind]) for kind in SERVICE_KINDS))
+        return [[*service.values(), *slices.values()] for service, slices in pairs]
+
+    @cached_property
+    def unchanged(self) -> list[Any]:
+        """The Services and EndpointSlices of the services that had only one state."""
+        return [item for (name, _kind), states in self._states.items() if name and name not in self.changing
+                for item in states[0].values()]
 
     def other_objects(self, proxy_node: str | None = None) -> Iterator[list[Any]]:
         """Yield the states of all objects that belong to no service, the newest first.

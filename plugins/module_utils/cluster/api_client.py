@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Requests to a Kubernetes API server, for nodes: with Python's standard library only.
 
-The controller reads clusters with ``plugin_utils/cluster/transport.py``, which supports everything in a kubeconfig.
+The controller uses ``plugin_utils/common/cluster/transport.py``, which supports everything in a kubeconfig.
 """
 
 from __future__ import annotations
@@ -183,7 +183,7 @@ class _Connection(HTTPSConnection):
         if access.certificate_file:
             self._tls.load_cert_chain(access.certificate_file, access.key_file)
         super().__init__(parts.hostname or "", parts.port or 443, timeout=_TIMEOUT, context=self._tls)
-        self._server_name = access.server_name or self.host
+        self._server_name = (access.server_name or self.host).removesuffix(".")
         self._prefix = parts.path.rstrip("/")
 
     def connect(self) -> None:

@@ -15,7 +15,7 @@ from typing import Any
 
 from ..files.content import NO_MEMORY, InputError, read_bytes, to_utf8
 from ..files.terminal import skipped_note
-from ..messages import one_line, short_repr
+from ..messages import one_line, short_repr, without_keys
 from ..stored.format import StateError
 from ..stored.formats import CLUSTER_SNAPSHOT
 from .fields import typed_items
@@ -30,7 +30,10 @@ _space = re.compile(r"\s*").match
 
 
 class ClusterFileError(ValueError):
-    """A cluster file that is damaged, incomplete or not a List of Kubernetes objects."""
+    """A cluster file that is damaged, incomplete or not a List of Kubernetes objects. The message has no keys."""
+
+    def __init__(self, message: str) -> None:
+        super().__init__(without_keys(message))
 
 
 def parse_items(path: str, data: bytes, trusted: bool = False, warnings: list[str] | None = None) -> list[Any]:

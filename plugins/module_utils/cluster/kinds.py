@@ -23,13 +23,14 @@ CALICO_KINDS = ("IPPool", "BGPConfiguration", "FelixConfiguration", "ClusterInfo
 #: Each of these kinds is enough to tell the floating IPs.
 WORKLOAD_KINDS = ("Pod", "WorkloadEndpoint")
 _MARKED_KINDS = (*PROXY_KINDS, *CALICO_KINDS, *WORKLOAD_KINDS, "BGPPeer")
+ALLOW_EMPTY = "Set allow_empty: true if you want that"
 
 
 class MissingKindError(NetfilterError, ValueError):
     """The input lacks a kind that a run needs. An audit reports ``lack``, and does not compare the module's rules."""
 
-    def __init__(self, lack: str, consequence: str) -> None:
-        super().__init__(f"{lack}. {consequence}. Set allow_empty: true if you want that")
+    def __init__(self, lack: str, consequence: str, advice: str = ALLOW_EMPTY) -> None:
+        super().__init__(f"{lack}. {consequence}. {advice}")
         self.lack = lack
 
 

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple, Protocol
 from ..messages import short_repr
 from .api_client import ApiError
 from .calico_locks import CALICO_V1, CALICO_V3
+from .lenient import mapping_in
 
 #: A list with more objects, or a page with more bytes, comes from a server that never stops. Kubernetes supports
 #: 150,000 pods. An empty page counts as an object.
@@ -177,5 +178,4 @@ class Pager(NamedTuple):
 
 def metadata_of(item: Mapping[str, Any]) -> dict[str, Any]:
     """Return the metadata of an object or of a list; empty if it is invalid."""
-    metadata = item.get("metadata")
-    return metadata if isinstance(metadata, dict) else {}
+    return mapping_in(item, "metadata")

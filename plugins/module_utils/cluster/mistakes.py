@@ -20,6 +20,7 @@ from typing import Any
 from ..messages import one_line, short_repr
 from .fields import format_name
 from .kept_fields import FLOATING_IPS_ANNOTATION, KEPT_FIELDS, SERVICE_LABEL
+from .lenient import mapping_in, mappings_among
 from .misspellings import misspelled_keys
 
 _MAX_WARNINGS = 20
@@ -86,7 +87,7 @@ def _misspellings(kind: str, objects: Sequence[Object], strict: bool) -> Iterato
 
 
 def _of_service(service: Object) -> Iterator[str]:
-    spec = _mapping(service, "spec")
+    spec = mapping_in(service, "spec")
     if not _cluster_ip(service):
         return
     if not spec.get("ports"):
@@ -94,7 +95,7 @@ def _of_service(service: Object) -> Iterator[str]:
     if (spec.get("type") or "ClusterIP") == "ClusterIP" and any(port.get("nodePort") for port in _list(spec, "ports")):
         yield _warning(service, "spec.type", spec.get("type"), "does not allow a nodePort in Kubernetes. Did you mean "
                        "NodePort?")
-    if spec.get("loadBalancerIP") and not _mapping(_mapping(service, "status"), "loadBalancer").get("ingress"):
+    if spec.get("loadBalancerIP") and not mapping_in(mapping_in(service, "status"), "loadBalancer").get("ingress"):
         yield _warning(service, "spec.loadBalancerIP", spec["loadBalancerIP"], "gets no rules. They come from "
                        "status.loadBalancer.ingress[].ip")
 
@@ -102,7 +103,7 @@ def _of_service(service: Object) -> Iterator[str]:
 def _shared_cluster_ips(services: Iterable[Object]) -> Iterator[str]:
     owners: dict[tuple[str, str, str], Object] = {}
     for service in filter(_cluster_ip, services):
-        for port in _list(_mapping(service, "spec"), "ports"):
+        for port in _list(mapping_in(service, "spec"), "ports"):
             number = short_repr(port.get("port"))
             owner = owners.setdefault((_cluster_ip(service), number, _port_id(port)[1]), service)
             if owner is not service and _key(owner) != _key(service):
@@ -111,8 +112,8 @@ def _shared_cluster_ips(services: Iterable[Object]) -> Iterator[str]:
 
 
 def _of_pod(pod: Object) -> Iterator[str]:
-    if _mapping(_mapping(pod, "metadata"), "annotations").get(FLOATING_IPS_ANNOTATION) and (
-            _mapping(pod, "status").get("podIP") and not _mapping(pod, "spec").get("nodeName")):
+    if mapping_in(mapping_in(pod, "metadata"), "annotations").get(FLOATING_IPS_ANNOTATION) and (
+            mapping_in(pod, "status").get("podIP") and not mapping_in(pod, "spec").get("nodeName")):
         yield _warning(pod, "spec.nodeName", None, "is missing, so no node gets the floating IPs of the pod")
 
 
@@ -154,7 +155,7 @@ class _Services:
 
     @staticmethod
     def _check_ports(item: Object, service: Object, served: set[tuple[str, str]]) -> Iterator[str]:
-        ports = {_port_id(port): port for port in _list(_mapping(service, "spec"), "ports")}
+        ports = {_port_id(port): port for port in _list(mapping_in(service, "spec"), "ports")}
         unserved = [port for port in ports if port not in served]
         if unserved and not item.get("ports"):
             yield _warning(item, "ports", item.get("ports"), f"has no port, so {_title(service)} rejects connections")
@@ -177,7 +178,7 @@ class _Services:
 
 
 def _check_endpoints(item: Object, service: Object) -> Iterator[str]:
-    spec = _mapping(service, "spec")
+    spec = mapping_in(service, "spec")
     if not spec.get("ipFamilies") and item.get("addressType") == ("IPv4" if ":" in _cluster_ip(service) else "IPv6"):
         yield _warning(item, "addressType", item["addressType"], f"is not the family of {_title(service)}, so the "
                        "endpoints are not used. A dual-stack Service needs spec.ipFamilies and spec.clusterIPs")
@@ -188,13 +189,13 @@ def _check_endpoints(item: Object, service: Object) -> Iterator[str]:
 
 
 def _is_exported(item: Object) -> bool:
-    meta = _mapping(item, "metadata")
-    return "uid" in meta or "resourceVersion" in meta or _MANAGED_BY in _mapping(meta, "labels")
+    meta = mapping_in(item, "metadata")
+    return "uid" in meta or "resourceVersion" in meta or _MANAGED_BY in mapping_in(meta, "labels")
 
 
 def _cluster_ip(service: Object) -> str:
     """Return the cluster IP; empty if the Service gets no rules."""
-    spec = _mapping(service, "spec")
+    spec = mapping_in(service, "spec")
     return "" if spec.get("clusterIP") == "None" or spec.get("type") == "ExternalName" else _text(spec, "clusterIP")
 
 
@@ -203,11 +204,11 @@ def _port_id(port: Object) -> tuple[str, str]:
 
 
 def _label(item: Object) -> str:
-    return _text(_mapping(_mapping(item, "metadata"), "labels"), SERVICE_LABEL)
+    return _text(mapping_in(mapping_in(item, "metadata"), "labels"), SERVICE_LABEL)
 
 
 def _key(item: Object) -> Key:
-    meta = _mapping(item, "metadata")
+    meta = mapping_in(item, "metadata")
     return _text(meta, "namespace") or "default", _text(meta, "name")
 
 
@@ -221,14 +222,8 @@ def _warning(item: Object, field: str, value: object, problem: str) -> str:
     return f"{_title(item)}: {field}: {short_repr(value)} {problem}"
 
 
-def _mapping(parent: Object, key: str) -> Object:
-    value = parent.get(key)
-    return value if isinstance(value, dict) else {}
-
-
-def _list(parent: Object, key: str) -> list[Object]:
-    value = parent.get(key)
-    return [entry for entry in value if isinstance(entry, dict)] if isinstance(value, list) else []
+def _list(parent: Object, key: str) -> list[dict[str, Any]]:
+    return mappings_among(parent.get(key))
 
 
 def _text(parent: Object, key: str) -> str:

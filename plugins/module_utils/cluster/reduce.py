@@ -13,6 +13,7 @@ from typing import Any
 from ..messages import short_repr
 from ..stored.formats import CLUSTER_SNAPSHOT
 from .kept_fields import FLOATING_IPS_ANNOTATION, KEPT_FIELDS
+from .lenient import mapping_in
 
 #: Higher levels take several times as long and save a few percent.
 _GZIP_LEVEL = 6
@@ -56,7 +57,7 @@ def is_proxy_config(item: Any) -> bool:
     """Return whether the item is the ConfigMap with kube-proxy's configuration."""
     if not isinstance(item, dict) or item.get("kind") != "ConfigMap":
         return False
-    meta = _metadata(item)
+    meta = mapping_in(item, "metadata")
     return (meta.get("namespace"), meta.get("name")) == ("kube-system", "kube-proxy")
 
 
@@ -70,19 +71,14 @@ def _is_ignored_pod(item: dict[str, Any]) -> bool:
     """Return whether the item is a Pod without floating IPs. Pods with invalid annotations are not ignored."""
     if item.get("kind") != "Pod":
         return False
-    annotations = _metadata(item).get("annotations") or {}
+    annotations = mapping_in(item, "metadata").get("annotations") or {}
     return isinstance(annotations, dict) and not annotations.get(FLOATING_IPS_ANNOTATION)
-
-
-def _metadata(item: dict[str, Any]) -> dict[str, Any]:
-    meta = item.get("metadata")
-    return meta if isinstance(meta, dict) else {}
 
 
 def _sort_key(item: Any) -> tuple[str, str, str]:
     if not isinstance(item, dict):
         return "", "", ""
-    meta = _metadata(item)
+    meta = mapping_in(item, "metadata")
     return _text(item.get("kind")), _text(meta.get("namespace") or "default"), _text(meta.get("name"))
 
 

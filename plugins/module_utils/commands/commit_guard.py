@@ -17,7 +17,7 @@ from ..agent.commit_confirm import guard, history, rollback
 from ..agent.commit_confirm.blockers import Blockers
 from ..agent.commit_confirm.confirm import confirm, finish_confirmation
 from ..agent.commit_confirm.guard import ArmedGuard
-from ..agent.commit_confirm.steps import describe_steps, diff_steps
+from ..agent.commit_confirm.steps import diff_steps
 from ..agent.installed_agent import check_agent
 from ..agent.lock import locked
 from ..netfilter.errors import NetfilterError
@@ -123,14 +123,9 @@ def _roll_back(options: GuardOptions, warn: Warn) -> Result:
         is_armed = current is not None and current.run_id == options.run
         if options.run and not is_armed and not (options.undo_confirmed and _is_last_change(options, current)):
             return _not_rolled_back(options, current)
-        if current is not None:
-            steps = rollback.again_after_hang(partial(rollback.plan_rollback, state_dir, options.lock_timeout),
-                                              messages.append)
-            restored = describe_steps(steps)
-        else:
-            steps, configurations = rollback.again_after_hang(
-                partial(rollback.plan_previous, state_dir, options.lock_timeout), messages.append)
-            restored = [*describe_steps(steps), *rollback.describe_configurations(configurations)]
+        make_plan = rollback.plan_previous if current is None else rollback.plan_rollback
+        plan = rollback.again_after_hang(partial(make_plan, state_dir, options.lock_timeout), messages.append)
+        steps, restored = plan.steps, plan.describe()
         # A run that rolls itself back has just looked for other programs.
         if any(steps) and (options.undo_confirmed or not options.run):
             _warn_about_owners(options, guard.WRITTEN if current else guard.PREVIOUS_WRITTEN, warn)

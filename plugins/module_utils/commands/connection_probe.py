@@ -16,13 +16,14 @@ from ..netfilter.errors import NetfilterError
 from ..netfilter.rules.addresses import Address, parse_address
 from ..option_table import OptionTable, option
 from ..probes import model
+from ..probes.model import AttemptOutcome
 from ..probes.packets import attempt
 from ..probes.pods import find_sources
 from ..probes.trials import run_request
 
 CONNECTED, FAILED, SILENT = "connected", "failed", "silent"
-_OUTCOMES = {model.ANSWERED: CONNECTED, model.SERVER_FAILURE: CONNECTED, model.INTERCEPTED: CONNECTED,
-             model.IGNORED: SILENT}
+_OUTCOMES = {AttemptOutcome.ANSWERED: CONNECTED, AttemptOutcome.SERVER_FAILURE: CONNECTED,
+             AttemptOutcome.INTERCEPTED: CONNECTED, AttemptOutcome.IGNORED: SILENT}
 _DNS_PORT = 53
 
 

@@ -14,13 +14,14 @@ from ..kube_proxy.ipvs.old_state import OldIpvs, find_old_ipvs
 from ..kube_proxy.nftables.names import TABLE
 from ..kube_proxy.options import IPTABLES, IPVS, NFTABLES
 from ..messages import printable
-from ..netfilter.errors import NetfilterError
+from ..netfilter.errors import BusyError, NetfilterError
 from ..netfilter.ipvs import server_lines
 from ..netfilter.kernel.interfaces import delete_interface
 from ..netfilter.kernel.ipset import Ipset
 from ..netfilter.kernel.iptables import base_name
 from ..netfilter.kernel.ipvs import delete_virtual_servers
 from ..netfilter.kernel.process import find_tool
+from ..netfilter.kernel.repetition import attempts, gave_up
 from ..reconcile.context import RunContext
 from ..reconcile.failure import ReconcileError
 from ..reconcile.states import RunOptions
@@ -43,28 +44,39 @@ def clean_up_ipvs(check_mode: bool, warn: Callable[[str], None]) -> dict[str, An
     if old.in_use:
         warn(f"These stay, because rules of other programs use them: {', '.join(dict.fromkeys(old.in_use))}")
     if old and not check_mode:
-        _remove(old)
+        _remove(old, mode)
     before = "".join(f"{printable(line)}\n" for line in _lines(old))
     return {"changed": bool(old), "removed": old.describe(),
             "kept_servers": sorted((node.virtual_servers() or {}).keys() - old.servers.keys()),
             "diff": [{"before_header": "ipvs", "after_header": "ipvs", "before": before, "after": ""}] if old else []}
 
 
-def _remove(old: OldIpvs) -> None:
-    """Remove the sets last, so that the next run can continue an interrupted one."""
+def _remove(old: OldIpvs, mode: str) -> None:
+    """Remove the old state. If other programs interrupt that, read what is left and go on."""
     try:
-        if old.servers:
-            delete_virtual_servers(old.servers)
-        if old.addresses is not None:
-            delete_interface(IPVS_INTERFACE)
-        for current, table, jumps, chains in old.rules:
-            current.tool.restore("\n".join([f"*{table}", *(f":{one} - [0:0]" for one in chains),
-                                            *(f"-D {one}" for one in jumps), *(f"-X {one}" for one in chains),
-                                            "COMMIT", ""]))
-        for name in old.sets:
-            Ipset().destroy(name)
+        for _attempt in attempts():
+            try:
+                _remove_once(old)
+                return
+            except BusyError:
+                old = find_old_ipvs(RunContext(RunOptions(), ()), mode)
+        raise NetfilterError(gave_up("nftables"))
     except NetfilterError as error:
         raise ReconcileError(f"{error}. A part may have been removed. Run it again", {"changed": True}) from None
+
+
+def _remove_once(old: OldIpvs) -> None:
+    """Remove the sets last, so that the next run can continue an interrupted one."""
+    if old.servers:
+        delete_virtual_servers(old.servers)
+    if old.addresses is not None:
+        delete_interface(IPVS_INTERFACE)
+    for current, table, jumps, chains in old.rules:
+        current.tool.restore("\n".join([f"*{table}", *(f":{chain} - [0:0]" for chain in chains),
+                                        *(f"-D {jump}" for jump in jumps), *(f"-X {chain}" for chain in chains),
+                                        "COMMIT", ""]))
+    for name in old.sets:
+        Ipset().destroy(name)
 
 
 def _lines(old: OldIpvs) -> Iterator[str]:

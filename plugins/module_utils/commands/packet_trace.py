@@ -24,7 +24,7 @@ from ..node_state.from_files import SavedState
 from ..node_state.from_kernel import KernelState
 from ..node_state.state import NodeState
 from ..option_table import OptionTable, option
-from ..trace.evaluate.connection import connect, sender, with_interfaces
+from ..trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.evaluate.tracking import TCP
 from ..trace.model.actions import translate_destination, translate_source
@@ -61,15 +61,11 @@ class TraceOptions(OptionTable):
 def trace_packet(params: Mapping[str, Any]) -> dict[str, Any]:
     """Return the module's result. Raises ``NetfilterError`` and ``ValueError``."""
     options = TraceOptions.from_some(params)
-    return _trace(SavedState(options.saves) if options.saves else KernelState(read_only=True), options)
+    return trace_node(SavedState(options.saves) if options.saves else KernelState(read_only=True), options)
 
 
-def trace_state(node: NodeState, params: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the module's result for any node state. Missing parameters get their defaults."""
-    return _trace(node, TraceOptions.from_some(params))
-
-
-def _trace(node: NodeState, options: TraceOptions) -> dict[str, Any]:
+def trace_node(node: NodeState, options: TraceOptions) -> dict[str, Any]:
+    """Return the module's result for any node state."""
     for address in options.node_addresses or ():
         if family_of(address) is None:
             raise NetfilterError(f"node_addresses: {short_repr(address)} is not an address")
@@ -89,6 +85,10 @@ def _trace(node: NodeState, options: TraceOptions) -> dict[str, Any]:
     exchanges = connect(rules, first, from_node, all_steps=True)
     if len(exchanges) > _MOST_ENDS:
         raise TraceLimitError(f"{_MOST_ENDS} ends")
+    return _result(rules, packets, exchanges, notes)
+
+
+def _result(rules: RuleSet, packets: Packets, exchanges: Sequence[Exchange], notes: list[str]) -> dict[str, Any]:
     causes = [None if exchange.works else drop_of(exchange) for exchange in exchanges]
     # The shares exceed 100 % if the ways differ by a condition or a field that is open.
     is_open = not all(causes) and sum(exchange.request.branch.share for exchange in exchanges) > 1.001

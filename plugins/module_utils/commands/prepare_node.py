@@ -13,9 +13,10 @@ from typing import Any, NamedTuple
 from ..netfilter.errors import NetfilterError, ToolError
 from ..netfilter.kernel.process import find_tool, run_tool
 from ..option_table import OptionTable, option
+from ..state_dir import read_text
 from ..stored.format import StateError
 from ..system.advertisements import advertised_links
-from ..system.changes import SystemChanges, read_text
+from ..system.changes import SystemChanges
 from ..system.localnet import AFTER_RULES, ALONE, BEFORE_RULES, needs_route_localnet, read_service_rules
 from ..system.sysctl_files import override_warnings, path_of, saved_value, with_value
 

@@ -12,13 +12,13 @@ from ansible.module_utils.basic import AnsibleModule
 
 from ..agent.entry_session import run_entry_session
 from ..agent.session import run_session
-from ..audit.drift import findings_of
 from ..cluster.input import with_one_file
 from ..finding import text_of
 from ..kube_proxy.unnamed_services import unnamed_removals
 from ..messages import printable
 from ..reconcile.context import RunContext
 from ..reconcile.definition import ModuleDefinition
+from ..reconcile.drift import findings_of
 from ..reconcile.states import ModuleOptions
 from .module_exit import WARNINGS, exit_with
 

@@ -8,25 +8,29 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
-from ..finding import DRIFT, NOTE, REWRITE, Code, Finding
+from ..finding import NOTE, Code, Finding
+from ..text_enum import TextEnum
 from ..trace.evaluate.connection import place_of
 from ..trace.model.packets import Step
 
-#: What a cause means for the connection. With ``WORKS``, the connection passes, and the cause is only worth knowing.
-FAILS, UNKNOWN, WORKS = "fails", "unknown", "works"
+
+class Status(TextEnum):
+    """What a cause means for the connection."""
+
+    FAILS = "fails"
+    UNKNOWN = "unknown"
+    #: The connection passes, and the cause is only worth knowing.
+    WORKS = "works"
+
 
 UNCERTAIN = Code(
     "uncertain", NOTE, "the result depends on something that cannot be evaluated, such as a rate limit or a queue",
     "Check what the named rule does, or test a real connection with nodenet_connect of metal.nodenet.explain")
-#: The modules that write report these two as well, and must not import the checks for that.
-NOT_DELIVERED = Code("not-delivered", DRIFT,
-                     "connections to these services fail, because the rules are not the desired ones", REWRITE)
-NOT_MASQUERADED = Code("not-masqueraded", DRIFT,
-                       "connections keep their source address, because the rules are not the desired ones", REWRITE)
 NOT_DIAGNOSED = Code(
     "not-diagnosed", NOTE,
-    "a part of the node is unknown, no route leads to pods, a check has failed, or a [limit](explain.md#limits) was "
-    "reached", "Provide what the message names, or test the services with connections")
+    "a part of the node is unknown, no route leads to pods, a check could not read its input, or a "
+    "[limit](limits.md#traces) was reached",
+    "Provide what the message names, or test the services with connections")
 
 
 class Cause(NamedTuple):
@@ -39,7 +43,7 @@ class Cause(NamedTuple):
     step: Step | None = None
     #: Joins text and rule in a sentence. Empty if the sentence is complete without the rule.
     preposition: str = ""
-    outcome: str = FAILS
+    outcome: Status = Status.FAILS
     in_reply: bool = False
     #: More specific than the fix of the code; usually empty.
     fix: str = ""

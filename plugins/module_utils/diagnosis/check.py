@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import traceback
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple, Union
 
 from ..cluster.workloads import Pod
@@ -17,9 +17,10 @@ from ..node_state.part import Part
 from ..reconcile.context import RunContext
 from ..trace.evaluate.connection import Exchange
 from ..trace.model.packets import Packets
-from ..trace.model.ranges import only_interface
-from .cause import NOT_DIAGNOSED, UNKNOWN, Cause
+from ..trace.model.ranges import intersect, only_interface, union
+from .cause import NOT_DIAGNOSED, Cause, Status
 from .intent import Intent
+from .pod_network.peer_route import PeerRoute
 from .summary import Fact
 from .view import NodeView
 
@@ -69,6 +70,20 @@ class Hop(NamedTuple):
         routing = self.view.rules.routing
         return Sender(self.view.node_name, name, routing.links.get(name) if routing else None)
 
+    def peer_routes(self) -> Iterator[tuple[PeerRoute, bool]]:
+        """Yield the routes of request and reply that lead to other nodes, and whether it is that of the reply."""
+        view, request = self.view, self.exchange.request
+        if to_peer := view.peers.of_packets(self.destination_node, request.branch.packets.destination, request):
+            yield to_peer, False
+        if self.sender is None:
+            return
+        peer = self.source_node
+        # After masquerading, the source is an address of the sender or of its tunnel.
+        if not peer and intersect(self.sent.source, union([view.pod_networks, view.node_addresses])):
+            peer = self.sender.node
+        if to_peer := view.peers.of_packets(peer, self.sent.source, next(iter(self.exchange.later), None)):
+            yield to_peer, True
+
 
 class Check(NamedTuple):
     """One subject of the diagnosis. It has at least one of the three functions, which may raise any exception."""
@@ -100,7 +115,7 @@ class Check(NamedTuple):
 def failure_of(text: str, error: Exception) -> Cause:
     """Return the cause for an exception of a check. Only ``NetfilterError`` is expected: a part cannot be read."""
     if isinstance(error, NetfilterError):
-        return Cause(NOT_DIAGNOSED, f"{text}: {reason_of(error)}", outcome=UNKNOWN)
+        return Cause(NOT_DIAGNOSED, f"{text}: {reason_of(error)}", outcome=Status.UNKNOWN)
     frame = traceback.extract_tb(error.__traceback__)[-1]
     place = f"{frame.filename.rpartition('/')[2]}, line {frame.lineno}"
-    return Cause(CHECK_FAILED, f"{text}: {reason_of(error)} ({place})", outcome=UNKNOWN)
+    return Cause(CHECK_FAILED, f"{text}: {reason_of(error)} ({place})", outcome=Status.UNKNOWN)

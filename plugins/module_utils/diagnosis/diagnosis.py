@@ -21,7 +21,7 @@ from ..reconcile.definition import Detection
 from ..trace.evaluate.rule_set import RuleSet
 from .all_checks import CHECKS
 from .all_rules import read_all_rules
-from .cause import NOT_DIAGNOSED, WORKS, Cause
+from .cause import NOT_DIAGNOSED, Cause, Status
 from .check import Check, Hop, failure_of
 from .clients import local_pods
 from .drops import BLOCKED
@@ -142,7 +142,7 @@ def _run(checks: Sequence[Check], node: NodeState, family: str, call: Callable[[
             yield None, convert(failure_of(f"{subject} could not be checked", error))
     if skipped:
         yield None, convert(Cause(NOT_DIAGNOSED, f"not checked without the node's {' and '.join(missing)}: "
-                                  f"{', '.join(skipped)}", outcome=WORKS))
+                                  f"{', '.join(skipped)}", outcome=Status.WORKS))
 
 
 def _other_backend(context: RunContext, rules: RuleSet) -> list[str]:

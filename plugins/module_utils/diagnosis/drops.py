@@ -10,7 +10,7 @@ from ..trace.evaluate import forwarding
 from ..trace.evaluate.connection import Exchange
 from ..trace.model import rules
 from ..trace.model.rules import NOTRACK, REJECT
-from .cause import UNCERTAIN, UNKNOWN, Cause
+from .cause import UNCERTAIN, Cause, Status
 
 BLOCKED = Code(
     "blocked", BROKEN,
@@ -51,8 +51,8 @@ def drop_of(exchange: Exchange) -> Cause:
         return Cause(UNTRACKED, f"{packets} are untracked", untracking, "because of", in_reply=in_reply)
     if exchange.last.verdict == rules.UNKNOWN:
         if not step.table:
-            return Cause(UNCERTAIN, step.rule, outcome=UNKNOWN)
-        return Cause(UNCERTAIN, f"{packets} cannot be followed", step, "past", UNKNOWN, in_reply)
+            return Cause(UNCERTAIN, step.rule, outcome=Status.UNKNOWN)
+        return Cause(UNCERTAIN, f"{packets} cannot be followed", step, "past", Status.UNKNOWN, in_reply)
     if not step.table:
         return Cause(_KERNEL_CODES[step.effect], f"{packets} are lost, because {step.rule}", in_reply=in_reply,
                      setting=step.rule)

@@ -13,11 +13,12 @@ from collections.abc import Sequence
 from ..finding import BROKEN, DRIFT, WARNING, Code
 from ..messages import one_line
 from ..netfilter.model import IPV4
+from ..reconcile.drift import NOT_DELIVERED
 from ..trace.evaluate.connection import Exchange
 from ..trace.model import rules
 from ..trace.model.packets import Branch, Step
 from ..trace.model.ranges import intersect, subtract
-from .cause import FAILS, NOT_DELIVERED, UNCERTAIN, UNKNOWN, Cause
+from .cause import UNCERTAIN, Cause, Status
 from .clients import NODE_ITSELF, OTHER_NODES, OUTSIDE
 from .drops import BLOCKED, LINK_DOWN, NO_ROUTE, UNTRACKED, drop_of
 from .frontends import CLUSTER_IP, EXTERNAL_KINDS, NODE_PORT
@@ -90,7 +91,7 @@ def _failure(exchange: Exchange, view: NodeView | None, may_be_intended: bool,
         return None
     cause = drop_of(exchange)
     if exchange.last.verdict == rules.UNKNOWN:
-        return cause._replace(code=UNCERTAIN, outcome=UNKNOWN)
+        return cause._replace(code=UNCERTAIN, outcome=Status.UNKNOWN)
     cause = engine_cause(cause, view, exchange, is_essential) or cause
     if view and cause.code == NO_ROUTE:
         cause = view.network.with_root_cause(cause)
@@ -121,7 +122,7 @@ def _wrong_destination(branch: Branch, intent: Intent, steps: Sequence[Step], fo
         # Local proxies take over cluster IPs, and some load balancers use host ports.
         return Cause(REDIRECTED if is_local or kind in EXTERNAL_KINDS else DIVERTED,
                      "requests are diverted to an address that is not an endpoint", translating, "by",
-                     UNKNOWN if is_local else FAILS)
+                     Status.UNKNOWN if is_local else Status.FAILS)
     # A node-local DNS cache has the cluster IP as an address of the node. Other nodes translate their own node ports.
     if branch.original or intent.client_kind == OTHER_NODES or is_local != (kind == NODE_PORT):
         return None
@@ -163,6 +164,6 @@ def _foreign_source(view: NodeView, branch: Branch, foreign: Sequence[Step]) -> 
     for step in foreign:
         if step.effect == rules.SNAT and view.rules.routing and not intersect(branch.packets.source, view.rules.local):
             return Cause(UNCERTAIN, f"replies go to {branch.new_source}, which is not an address of the node, and may "
-                         "not come back", step, "because of", UNKNOWN, in_reply=True,
+                         "not come back", step, "because of", Status.UNKNOWN, in_reply=True,
                          fix="Exclude traffic to pods from this rule, unless the address is routed to the node")
     return None

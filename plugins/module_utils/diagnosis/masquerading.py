@@ -1,22 +1,16 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Decides what it means that the request of a pod leaves the cluster with or without a new source address."""
+"""The codes for the source with which a pod's request leaves the cluster, and the rules that decide on it."""
 
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING
 
 from ..finding import BROKEN, NOTE, Code
 from ..netfilter.model import IPV4, IPV6
 from ..trace.model import rules
 from ..trace.model.packets import Branch, Step
-from ..trace.model.ranges import Ranges, intersect
-from .cause import UNCERTAIN, UNKNOWN, WORKS, Cause
-
-if TYPE_CHECKING:
-    from .view import NodeView
 
 MASQUERADE_MISSING = Code(
     "masquerade-missing", BROKEN, "pods leave the cluster with their own address, although their IPPool has "
@@ -37,24 +31,6 @@ PRIVATE = {IPV4: ("10.0.0.0/8", "100.64.0.0/10", "169.254.0.0/16", "172.16.0.0/1
 KEPT_TEXT = "pods are not masqueraded when they leave the cluster"
 
 
-def source_cause(view: NodeView, branch: Branch) -> Cause:
-    """Return what decides about the source of a request that leaves the cluster. The branch needs all its steps."""
-    network = view.network
-    if not branch.new_source and network.hiding_cni:
-        return Cause(UNCERTAIN, f"{network.hiding_cni.title} may masquerade pods with {network.hiding_cni.hidden_in}, "
-                     "which are not evaluated", outcome=UNKNOWN)
-    outcome = WORKS if _is_routed(view, branch, branch.with_original_source().packets.source) else UNKNOWN
-    for cni in network.all_cnis:
-        if cause := cni.source_cause(network, branch, outcome):
-            return cause
-    if branch.new_source:
-        return Cause(POD_MASQUERADED, "requests that leave the cluster are masqueraded", masquerading_step(branch),
-                     "by", WORKS)
-    if step := exempting_step(branch):
-        return Cause(POD_ADDRESS_KEPT, KEPT_TEXT, step, "because of", outcome)
-    return Cause(POD_ADDRESS_KEPT, f"{KEPT_TEXT}: no rule in POSTROUTING masquerades them", outcome=outcome)
-
-
 def masquerading_step(branch: Branch) -> Step | None:
     """Return the rule that changes the source of packets."""
     return next((step for step in branch.all_steps() if step.effect == rules.SNAT), None)
@@ -70,15 +46,3 @@ def exempting_step(branch: Branch, tables: Sequence[str] = ()) -> Step | None:
                  and (step.hook == "nat-POSTROUTING" and step.table in tables if tables else
                       step.hook == "POSTROUTING" and step.table.startswith("nat"))
                  and not step.chain.startswith("KUBE-")), None)
-
-
-def _is_routed(view: NodeView, branch: Branch, source: Ranges) -> bool:
-    """Return whether the network outside is known to have routes to pods."""
-    routing, route = view.rules.routing, branch.route
-    if not intersect(view.addresses(PRIVATE[view.family]), source):
-        return True
-    if routing is None or route is None:
-        return False
-    if intersect(view.addresses(text for name in route.interfaces for text in routing.networks(name)), source):
-        return True
-    return view.network.is_announced_to_router

@@ -9,11 +9,12 @@ from ..finding import NOTE, Code
 from ..finding import UNKNOWN as UNKNOWN_SEVERITY
 from ..kube_proxy.checks import EXTERNAL_IPS_OFF
 from ..kube_proxy.other_proxies import replacing_proxies
+from ..reconcile.drift import NOT_DELIVERED, NOT_MASQUERADED
 from ..trace.evaluate.connection import Exchange
 from ..trace.model.describe import describe_endpoint
 from ..trace.model.ranges import intersect
 from ..trace.model.rules import DNAT, DROP, REJECT
-from .cause import FAILS, NOT_DELIVERED, NOT_DIAGNOSED, NOT_MASQUERADED, UNKNOWN, Cause
+from .cause import NOT_DIAGNOSED, Cause, Status
 from .clients import OTHER_NODES, OUTSIDE
 from .drops import BLOCKED, drop_of
 from .frontends import CLUSTER_IP, EXTERNAL_IP, NODE_PORT
@@ -34,15 +35,15 @@ def unknown_translation(exchange: Exchange, intent: Intent) -> Cause | None:
     view, branch = intent.view, exchange.request.branch
     if branch.original and intent.endpoints is None and exchange.works:
         return Cause(NOT_DIAGNOSED, f"requests go to {_target(exchange, intent)}, but the endpoints of the Service "
-                     "were not read", exchange.last_step(DNAT), outcome=UNKNOWN,
+                     "were not read", exchange.last_step(DNAT), outcome=Status.UNKNOWN,
                      fix="Export the cluster with its EndpointSlices")
     if branch.original or intent.client_kind == OTHER_NODES:
         return None
     text = f"no rule translates the {intent.frontend_kind}, but {{}} can, which is not evaluated"
     if not view.mode.translates_with_rules and view.state.virtual_servers() is None:
-        return Cause(NOT_DIAGNOSED, text.format("IPVS"), outcome=UNKNOWN, fix="Save the output of ipvsadm -Sn")
+        return Cause(NOT_DIAGNOSED, text.format("IPVS"), outcome=Status.UNKNOWN, fix="Save the output of ipvsadm -Sn")
     proxies = replacing_proxies(view.state)
-    return Cause(OTHER_PROXY, text.format(proxies[0].name), outcome=UNKNOWN) if proxies else None
+    return Cause(OTHER_PROXY, text.format(proxies[0].name), outcome=Status.UNKNOWN) if proxies else None
 
 
 def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
@@ -64,13 +65,13 @@ def undelivered(exchange: Exchange, intent: Intent) -> Cause | None:
         return None
     if branch.original:
         return Cause(NOT_DELIVERED, f"requests go to {_target(exchange, intent)}, which is not an endpoint of the "
-                     "Service", exchange.last_step(DNAT), "because of", UNKNOWN if is_local else FAILS,
+                     "Service", exchange.last_step(DNAT), "because of", Status.UNKNOWN if is_local else Status.FAILS,
                      fix=_CHECK_PROXY)
     if not is_local and intersect(branch.packets.destination, view.node_addresses):
         # The node that has the address translates it.
         return None
     if is_local and kind == CLUSTER_IP and not view.mode.binds_cluster_ips:
-        return Cause(REDIRECTED, "the node itself receives requests for the cluster IP", outcome=UNKNOWN,
+        return Cause(REDIRECTED, "the node itself receives requests for the cluster IP", outcome=Status.UNKNOWN,
                      fix="Check the program that listens there, such as node-local DNS")
     hint = ". Also check kube-proxy's option nodePortAddresses" if kind == NODE_PORT else ""
     return refusal(intent, source) or Cause(NOT_DELIVERED, f"no rule translates the {kind}", fix=_CHECK_PROXY + hint)

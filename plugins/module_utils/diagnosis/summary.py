@@ -1,14 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The few facts that a node returns with its audit, for the checks across nodes in ``plugin_utils/across``."""
+"""The few facts that a node returns with its audit, for the checks across nodes in ``plugin_utils/diagnose/across``."""
 
 from __future__ import annotations
 
 from typing import Any, NamedTuple
 
-#: The key of a node's summary in the result of a module. Only reports read it.
-SUMMARY = "summary"
 #: The key of a summary that has the name of the Node.
 NODE = "node"
 #: The name of the Node, and for each topic the values of its :class:`Fact` by address family.

@@ -5,14 +5,12 @@
 
 from __future__ import annotations
 
-from abc import ABC, abstractmethod
+from abc import abstractmethod
 from collections.abc import Collection, Iterable, Iterator, Sequence
-from contextlib import suppress
 from dataclasses import replace
 from functools import cached_property
 from typing import Any, NamedTuple
 
-from ..cluster.workloads import WORKLOADS, Workloads
 from ..kube_proxy.mode import ProxyMode
 from ..kube_proxy.nftables.names import TABLE, is_of_service
 from ..kube_proxy.objects.cluster import Cluster
@@ -21,15 +19,14 @@ from ..kube_proxy.objects.services import ServicePort
 from ..kube_proxy.options import ProxyOptions
 from ..kube_proxy.service_ports import service_ports
 from ..kube_proxy.topology import select_endpoints
-from ..netfilter.kernel.routes import Route
-from ..netfilter.model import IPV6
 from ..node_state.state import NodeState
 from ..trace.evaluate.rule_set import RuleSet
-from ..trace.model.ranges import Ranges, contains, intersect, single, subtract, union
-from ..trace.model.routing import RECEIVED, UNICAST
-from ..trace.model.values import LOOPBACK, address_number, network_ranges
+from ..trace.model.ranges import contains, intersect, single, subtract, union
+from ..trace.model.values import LOOPBACK, address_number
+from .family_view import FamilyView
 from .frontends import CLUSTER_IP, frontends_of
 from .pod_network.network import PodNetwork
+from .pod_network.peer_routes import PeerRoutes
 
 #: Kinds of endpoints. ``OTHER_HOST``: a node's own address, or one outside of the cluster.
 LOCAL_POD, REMOTE_POD, OTHER_HOST = "local pod", "remote pod", "other host"
@@ -58,40 +55,21 @@ def plain_port(port: ServicePort) -> ServicePort:
     return port._replace(sticky_max_age_seconds=0, load_balancer_source_ranges=(), hints_enabled=False)
 
 
-class NodeView(ABC):
-    """A node and its cluster in one address family. Each mode of kube-proxy has a subclass."""
+class NodeView(FamilyView):
+    """A node with its services and its pod network. Each mode of kube-proxy has a subclass."""
 
     mode: ProxyMode
 
     def __init__(self, state: NodeState, rules: RuleSet, cluster: Cluster, options: ProxyOptions,
                  pools: Iterable[str], other_backend: Collection[str] = (), changing: Collection[str] = (),
                  objects: Sequence[Any] = ()) -> None:
-        """``pools``: networks of pods besides those in the Nodes. ``other_backend``: tables that are not compared.
+        """``other_backend``: tables that are not compared.
 
         ``changing``: the services that have changed while the node was read, as ``namespace/name``.
-        ``objects``: those of the cluster, with at least the Nodes and the CNI's pools and blocks that were read.
         """
-        self.objects = objects
-        self.state, self.rules, self.cluster, self.options = state, rules, cluster, options
-        self.family, self.node_name = rules.family, options.node_name
-        self._changing = changing
+        super().__init__(state, rules, cluster, options, pools, objects)
+        self._other_backend, self._changing = other_backend, changing
         self.services = service_ports(cluster, options, self.family)
-        self.node_addresses = self.addresses(text for node in cluster.nodes.values() for text in node.addresses)
-        #: The networks of pods that objects of the cluster name.
-        self.assigned = self.addresses([*pools, *(text for node in cluster.nodes.values() for text in node.pod_cidrs)])
-        configured = self.addresses(options.cidrs)
-        self.pod_networks = union([self.assigned, () if intersect(configured, self.node_addresses) else configured])
-        #: The addresses that are no pods.
-        self.hosts = union([self.node_addresses, rules.local])
-        self._other_backend = other_backend
-
-    def addresses(self, texts: Iterable[str]) -> Ranges:
-        """Return the addresses of those networks that belong to the family."""
-        found = []
-        for text in texts:
-            with suppress(ValueError):
-                found += [network_ranges(text)] if (":" in text) == (self.family == IPV6) else []
-        return union(found)
 
     @property
     @abstractmethod
@@ -113,10 +91,9 @@ class NodeView(ABC):
         return PodNetwork(self)
 
     @cached_property
-    def workloads(self) -> Workloads:
-        """The pods of this node and their policies, as they were before the node was read. See ``Workloads.kinds``."""
-        workloads = self.state.read(WORKLOADS)
-        return workloads if workloads.node == self.node_name else Workloads()
+    def peers(self) -> PeerRoutes:
+        """The routes to the pods of other nodes."""
+        return PeerRoutes(self.network)
 
     def is_changing(self, port: ServicePort) -> bool:
         """Return whether the service of a port has changed while the node was read."""
@@ -199,18 +176,4 @@ class NodeView(ABC):
 
     @cached_property
     def pod_endpoints(self) -> dict[int, str]:
-        """The node of each pod that this node delivers to, by address."""
         return {one.values[2]: one.endpoint.node_name for one in self.deliveries if one.endpoint_kind != OTHER_HOST}
-
-    @cached_property
-    def pod_routes(self) -> list[Route]:
-        """The routes that lead to pods, except default routes."""
-        pods = union([self.pod_networks, *(single(one) for one in self.pod_endpoints
-                                           if not contains(self.pod_networks, one))])
-        return [one for one in (self.rules.routing.routes if self.rules.routing else ()) if one.type not in RECEIVED
-                and not one.network.endswith("/0") and intersect(network_ranges(one.network), pods)]
-
-    @cached_property
-    def pod_gateways(self) -> Ranges:
-        """The gateways of the routes to pods."""
-        return self.addresses({route.gateway for route in self.pod_routes if route.gateway and route.type == UNICAST})

@@ -15,9 +15,13 @@ from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.ranges import Ranges, complement, union
 from ..trace.model.values import network_ranges
 from . import names
+from .floating_ips.chains import mappings_in
 from .ip_pools import Pool
 
+#: The kinds of ``shown_entries``, and the value of a pool whose pods are masqueraded.
+FLOATING_IPS, POOLS, BLOCKED_RANGES, MASQUERADED = "floating_ips", "pools", "blocked_ranges", "masqueraded"
 _destinations = re.compile(r"^(?:-d|ip6? daddr) ([0-9a-f.:/]+) ").findall
+_blocks = re.compile(r"^(?:-d|ip6? daddr) ([0-9a-f.:/]+) .*?\b(DROP|REJECT|drop|reject)\b").findall
 _hairpins = re.compile(r"^(?:-s|ip6? daddr) ([0-9a-f.:]+)(?:/32|/128)? .* (?:--to-source|snat to) (\S+)").findall
 
 
@@ -29,17 +33,34 @@ def address_names(before: RuleSet, after: RuleSet, pools: Sequence[Pool] = ()) -
     both = (before, after)
     pool_names = {network_ranges(pool.network.text): pool.name for pool in pools if "[" not in pool.name}
     cidrs = _members(both, (names.NETWORK_POOLS, names.ALL_POOLS, names.MASQ_POOLS))
-    pods = [AddressName(addresses, f"pods of the pool {pool_names.get(addresses, cidr)}")
-            for addresses, cidr in cidrs.items()]
+    old, new = shown_entries(before), shown_entries(after)
+    changed = {kind: {entry for entry, _value in old[kind].items() ^ new[kind].items()} for kind in new}
+
+    def marked(name: AddressName, kind: str, entry: str) -> AddressName:
+        return name._replace(changed_entry=entry if entry in changed[kind] else "")
+
+    pods = [marked(AddressName(addresses, f"pods of the pool {pool_names.get(addresses, cidr)}", is_inside=True),
+                   POOLS, cidr) for addresses, cidr in cidrs.items()]
     externals = dict(_in_chain(both, "nat", names.FIP_SNAT, _hairpins))
-    others = [AddressName(union(_members(both, (names.ALL_HOSTS,))), "the nodes"),
-              *(name._replace(is_service_range=True)
+    others = [AddressName(union(_members(both, (names.ALL_HOSTS,))), "the nodes", is_inside=True),
+              *(marked(name._replace(is_service_range=True), BLOCKED_RANGES, name.text)
                 for name in _of_chain(both, "filter", names.CIDR_BLOCK, "blocked range")),
-              *_of_chain(both, "nat", names.FIP_DNAT, "floating IP"),
-              *(AddressName(addresses, pod, f"floating IP {externals[pod]}, pod")
+              *(marked(name, FLOATING_IPS, name.text)
+                for name in _of_chain(both, "nat", names.FIP_DNAT, "floating IP")),
+              *(marked(AddressName(addresses, pod, f"floating IP {externals[pod]}, pod"), FLOATING_IPS, externals[pod])
                 for addresses, pod in _networks(externals).items())]
     outside = AddressName(complement(union(cidrs)), "the outside", optional=union(name.addresses for name in others))
     return [outside, *pods, *others] if pods else others
+
+
+def shown_entries(rules: RuleSet) -> dict[str, dict[str, str]]:
+    """Return what a node has, by kind: the pod of each floating IP, and what happens to each pool and blocked range."""
+    masqueraded = _members([rules], (names.MASQ_POOLS,))
+    pools = _members([rules], (names.NETWORK_POOLS, names.ALL_POOLS, names.MASQ_POOLS))
+    return {FLOATING_IPS: mappings_in(_in_chain([rules], "nat", names.FIP_DNAT, lambda rule: [rule])),
+            POOLS: {cidr: MASQUERADED if addresses in masqueraded else "" for addresses, cidr in pools.items()},
+            BLOCKED_RANGES: {_short(cidr): action.lower()
+                             for cidr, action in _in_chain([rules], "filter", names.CIDR_BLOCK, _blocks)}}
 
 
 def _members(rule_sets: Iterable[RuleSet], set_ids: Sequence[str]) -> dict[Ranges, str]:
@@ -69,8 +90,12 @@ def _in_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, find: Callab
 def _of_chain(rule_sets: Iterable[RuleSet], table: str, chain: str, kind: str) -> list[AddressName]:
     """Return a name for the destination of each rule in a chain."""
     texts = _in_chain(rule_sets, table, chain, _destinations)
-    return [AddressName(addresses, text.partition("/")[0] if addresses[1] - addresses[0] == 1 else text, kind)
-            for addresses, text in _networks(texts).items()]
+    return [AddressName(addresses, _short(text), kind) for addresses, text in _networks(texts).items()]
+
+
+def _short(network: str) -> str:
+    """Return a single address without its prefix length."""
+    return network.removesuffix("/128" if ":" in network else "/32")
 
 
 def _networks(texts: Iterable[str]) -> dict[Ranges, str]:

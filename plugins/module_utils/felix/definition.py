@@ -15,9 +15,10 @@ from ..reconcile.dataplane import Dataplane
 from ..reconcile.definition import ModuleDefinition
 from .desired import ManagerRules
 from .detect.dataplane import observed_dataplane
-from .detect.detect import detect
+from .detect.detect import Adjust, detect
 from .iptables.state import render_state
-from .module import Manager, dataplane_of, nftables_part
+from .module import Manager, dataplane_of
+from .nftables.state import render_part
 from .options import CalicoOptions
 
 _Options = TypeVar("_Options", bound=CalicoOptions)
@@ -25,7 +26,8 @@ _Options = TypeVar("_Options", bound=CalicoOptions)
 
 def calico_module(name: str, options: type[_Options],
                   read_manager: Callable[[_Options, Sequence[Any] | None, RunContext], Manager],
-                  absent_rules: Callable[[str], ManagerRules], **fields: Any) -> ModuleDefinition[_Options]:
+                  absent_rules: Callable[[str], ManagerRules], adjust: Adjust[_Options] | None = None,
+                  **fields: Any) -> ModuleDefinition[_Options]:
     """Return the definition. ``read_manager`` reads the input. ``fields``: optional ones of ``ModuleDefinition``."""
     def build(params: _Options, objects: Sequence[Any] | None, context: RunContext) -> Dataplane:
         params.check()
@@ -34,6 +36,7 @@ def calico_module(name: str, options: type[_Options],
         return dataplane_of(read_manager(params, objects, context), params, context.node)
 
     return ModuleDefinition(name, options, (absent_rules(IPV4).table,), build,
-                            lambda family: render_state(absent_rules(family)), partial(detect, absent_rules),
-                            absent_part=lambda family: nftables_part(absent_rules(family)),
+                            lambda family: render_state(absent_rules(family)),
+                            partial(detect, absent_rules, adjust=adjust),
+                            absent_part=lambda family: render_part(absent_rules(family)),
                             observed_changes=partial(observed_dataplane, absent_rules), **fields)

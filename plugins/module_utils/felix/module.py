@@ -94,23 +94,18 @@ class _States:
 
     def desired_part(self, family: str) -> DesiredPart:
         """Return the desired state in nftables."""
-        return nftables_part(self._desired(family, True), self._options) if family in self._families else DesiredPart()
+        return render_part(self._desired(family, True), self._options) if family in self._families else DesiredPart()
 
     def absent_part(self, family: str) -> DesiredPart:
         """Return the absent state in nftables."""
         if family not in self._families:
             return DesiredPart()
-        return nftables_part(self._manager.absent(family), self._options)
+        return render_part(self._manager.absent(family), self._options)
 
     def _desired(self, family: str, random_fully: bool) -> ManagerRules:
         rules, warnings = self._manager.desired(family, random_fully)
         self.warnings += [*self._manager.input_warnings, *warnings]
         return rules
-
-
-def nftables_part(rules: ManagerRules, options: CalicoOptions | None = None) -> DesiredPart:
-    """Return a desired state in nftables. An audit of a node with iptables does not compile the renderer."""
-    return render_part(rules, options)
 
 
 def replaces_other_dataplane(options: CalicoOptions, node: NodeState) -> bool:

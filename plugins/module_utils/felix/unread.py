@@ -8,9 +8,10 @@ from __future__ import annotations
 from collections.abc import Collection, Sequence
 from typing import Any
 
-from ..cluster.kinds import MissingKindError, describe_missing, kinds_read
+from ..cluster.kinds import ALLOW_EMPTY, MissingKindError, describe_missing, kinds_read
 from ..netfilter.nftables.model import NftChain
 from ..reconcile.context import RunContext
+from ..reconcile.definition import EarlierRuns
 from . import names
 from .detect.rules_on_node import iptables_chains, nftables_tables
 from .module import replaces_other_dataplane
@@ -53,20 +54,52 @@ def refuse_loss(options: CalicoOptions, context: RunContext, option: str, object
 
     ``option``: the option that has the objects, unless they are from the cluster file. ``sign``: such a rule.
     """
-    if options.state != "present" or options.allow_empty or not kinds_read(objects).isdisjoint(kinds):
-        return
-    if has_rule(options, context, sign):
+    if _would_lose(options, context, objects, kinds, sign):
         source = f"cluster: {options.cluster}" if options.cluster else f"{option}: the list"
-        raise MissingKindError(describe_missing(source, kinds[:1]), consequence)
+        advice = advice_for_last_entry(options) if option in options.INPUTS else ALLOW_EMPTY
+        raise MissingKindError(describe_missing(source, kinds[:1]), consequence, advice)
+
+
+def advice_for_last_entry(options: CalicoOptions) -> str:
+    """Return how to remove all entries. A role uses the cluster file as soon as the variable of a list is deleted."""
+    if not options.cluster:
+        return ALLOW_EMPTY
+    return f"{ALLOW_EMPTY}. If you have deleted the list with the last entry of this node, set {options.INPUTS[0]}: []"
 
 
 def refuse_lost_options(options: CalicoOptions, context: RunContext, objects: Sequence[Any],
-                        defaulted: Collection[str]) -> None:
-    """Raise ``MissingKindError`` if no FelixConfiguration was read, and the node's rules show one of these options."""
+                        defaulted: Collection[str], earlier: EarlierRuns) -> None:
+    """Raise ``MissingKindError`` if no FelixConfiguration was read, and the node's rules show a defaulted option."""
+    if options.cluster is None or not options.exclusive:
+        return
     for name, entry in options.felix_table().items():
-        if entry.sign and name in defaulted:
-            refuse_loss(options, context, "cluster", objects, ("FelixConfiguration",), entry.sign,
-                        f"The rules of this node need the option {name}, and this run would reset it to its default")
+        # An option that a task has set may be reset. But ``enabled`` is also explicit if an object has set it.
+        may_be_reset = name in earlier.explicit and name != "enabled"
+        if not entry.sign or name not in defaulted or may_be_reset:
+            continue
+        if _would_lose(options, context, objects, ("FelixConfiguration",), entry.sign):
+            raise _lost_option(options, name, earlier)
+
+
+def _would_lose(options: CalicoOptions, context: RunContext, objects: Sequence[Any], kinds: Sequence[str],
+                sign: Sign) -> bool:
+    if options.state != "present" or options.allow_empty or not kinds_read(objects).isdisjoint(kinds):
+        return False
+    return has_rule(options, context, sign)
+
+
+def _lost_option(options: CalicoOptions, name: str, earlier: EarlierRuns) -> MissingKindError:
+    lack = describe_missing(f"cluster: {options.cluster}", ["FelixConfiguration"])
+    consequence = f"The rules of this node need the option {name}, and this run would reset it to its default"
+    if name != "enabled":
+        return MissingKindError(lack, consequence)
+    # An inline list switches floating IPs on by itself.
+    lists = [option for option in options.INPUTS if option != "cluster" and earlier.params.get(option)]
+    if not lists:
+        return MissingKindError(lack, consequence, advice_for_last_entry(options))
+    return MissingKindError(
+        f"{lists[0]}: this list gave the node its floating IPs, and is no longer set",
+        f"To remove the last one, set {lists[0]}: []", "To take them from the cluster instead, set enabled: true")
 
 
 def options_set_by_task(options: CalicoOptions) -> list[str]:

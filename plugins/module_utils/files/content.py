@@ -23,13 +23,28 @@ _STEP = 1 << 14
 _HIDDEN = "***HIDDEN***"
 _hidden_address = re.compile(r'(?:"(?:clusterIP|address)": *"|(?:-[sdrtu]|--to-destination|addr|inet|dnat to) )'
                              + re.escape(_HIDDEN)).search
+#: The end of a parser's message that quotes its input.
+_QUOTED_LINE = re.compile(r""": ['"].*['"…]\Z""")
+#: The parts of such a line that are shown, because they tell why the command's output is missing.
+_known_failure = re.compile("Permission denied|Operation not permitted|command not found|No such file or directory"
+                            "|a password is required|--More--").search
 
 
 class InputError(ValueError):
-    """A file that cannot be used. The message continues a sentence that begins with the name of the file."""
+    """A file that cannot be used. The message continues a sentence that begins with the name of the file.
+
+    It names a line by its number, and drops the quoted line: what no parser understands can be any secret.
+    """
 
     def __init__(self, problem: str, line: int = 0) -> None:
-        super().__init__(f"cannot be read at line {line}: {problem}" if line else problem)
+        if line:
+            problem = f"cannot be read at line {line}: {_QUOTED_LINE.sub(_failure_in, problem)}"
+        super().__init__(problem)
+
+
+def _failure_in(quoted_line: re.Match[str]) -> str:
+    failure = _known_failure(quoted_line[0])
+    return f": {failure[0]}" if failure else ""
 
 
 class IncompleteOutput(InputError):

@@ -19,13 +19,13 @@ from ..reconcile.differences import STALE, Differences, Names
 from ..reconcile.iptables.change import PlannedChange
 from ..reconcile.iptables.differences import RuleChange, summarize_differences
 from .arguments import ProxyParams
-from .detect.rules import options_from_rules, versions_from_rules
 from .detect.running import ask_proxy, last_sync
-from .detect.tables import options_from_tables, versions_from_tables
 from .iptables import chain_names
+from .iptables.older_state import is_older_state
+from .iptables.read_options import options_from_rules, versions_from_rules
 from .nftables.names import TABLE
 from .nftables.older_state import is_older_table
-from .older_state import is_older_state
+from .nftables.read_options import options_from_tables, versions_from_tables
 
 #: Older kubelets write rules in these chains, too.
 _KUBELET_CHAINS = (chain_names.FIREWALL, chain_names.MARK_DROP, chain_names.MARK_MASQ, chain_names.POSTROUTING)

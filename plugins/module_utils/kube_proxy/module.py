@@ -11,6 +11,7 @@ from typing import Any
 
 from ..cluster.input import ClusterFile, node_name_of, read_input
 from ..cluster.kinds import PROXY_KINDS, MissingKindError, describe_missing, missing_kinds
+from ..cluster.lenient import mappings_among
 from ..cluster.mistakes import find_mistakes
 from ..memo import NO_MEMO, Memo
 from ..messages import short_repr
@@ -127,11 +128,6 @@ def _kept(params: ProxyParams, plan: DataplanePlan) -> dict[str, Any]:
     return mode_named(params.mode).kept_in(plan, params.proxy_version)
 
 
-def _observed_changes(params: ProxyParams, node: NodeState,
-                      plans: Sequence[DataplanePlan]) -> dict[str, tuple[Any, Any]]:
-    return observed_changes(params, node, plans)
-
-
 def needed_kinds(found: Detection[ProxyParams], read: set[str], _context: RunContext) -> Iterator[str]:
     """Yield the kinds without which an audit has no verdict."""
     yield from ("Service", "EndpointSlice")
@@ -143,17 +139,12 @@ def _depends_on_node(params: ProxyParams, objects: Sequence[Any]) -> bool:
     """Return whether kube-proxy's rules depend on the address or the zone in the Node object."""
     if PRIMARY in (params.nodeport_addresses or mode_named(params.mode).default_nodeport_addresses):
         return True
-    for item in _mappings(objects):
-        if any(spec.get("loadBalancerSourceRanges") for spec in _mappings([item.get("spec")])):
+    for item in mappings_among(objects):
+        if any(spec.get("loadBalancerSourceRanges") for spec in mappings_among([item.get("spec")])):
             return True
-        if params.node_labels is None and any(one.get("hints") for one in _mappings(item.get("endpoints"))):
+        if params.node_labels is None and any(one.get("hints") for one in mappings_among(item.get("endpoints"))):
             return True
     return False
-
-
-def _mappings(values: Any) -> list[dict[str, Any]]:
-    """Return the dictionaries in a list. The module reports other values."""
-    return [value for value in values if isinstance(value, dict)] if isinstance(values, list) else []
 
 
 # --- parameters ---
@@ -263,4 +254,4 @@ def _mask(text: str) -> int:
 KUBE_NAT_CHAINS = ModuleDefinition(
     "kube_nat_chains", ProxyParams, TABLES, build, partial(absent_state, shared_with_kubelet=True), detect,
     needed_kinds, refuses_empty=True, has_services=True, facts=facts, review=review, kept=_kept,
-    observed_changes=_observed_changes)
+    observed_changes=observed_changes)

@@ -8,6 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
+from typing import Any
 
 from ..messages import short_repr
 from ..netfilter.model import FAMILIES, IPV4, IPV6
@@ -23,6 +24,8 @@ IPVS = "ipvs"
 PRIMARY = "primary"
 #: The bit of the packet mark that KUBE-MARK-DROP sets.
 DROP_BIT = 15
+#: The smallest network of each family that makes kube-proxy listen on localhost in nftables mode.
+LOCALHOST_CIDRS = {IPV4: "127.0.0.1/32", IPV6: "::1/128"}
 
 _CIDR_MODES = ("cluster_cidr", "node_cidr")
 _INTERFACE_MODES = ("bridge_interface", "interface_prefix")
@@ -207,6 +210,14 @@ class ProxyOptions:
         if not self.localhost_nodeports and not version.localhost_nodeports_option:
             raise ValueError(f"localhost_nodeports: kube-proxy {version.name} does not support false. It always serves "
                              "node ports on loopback addresses")
+
+
+def detect_local_of(cidrs: Sequence[str], interface: str, wildcard: str = "+") -> dict[str, Any] | None:
+    """Return the option ``detect_local`` for the networks or the interface in rules. ``wildcard`` ends a prefix."""
+    if interface:
+        mode = "interface_prefix" if interface.endswith(wildcard) else "bridge_interface"
+        return {"mode": mode, "cidrs": [], "interface": interface.rstrip(wildcard)}
+    return {"mode": "cluster_cidr", "cidrs": list(cidrs), "interface": None} if cidrs else None
 
 
 def _networks(option: str, texts: Sequence[str]) -> list[Network]:

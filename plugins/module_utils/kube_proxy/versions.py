@@ -14,6 +14,7 @@ That all other patch releases write the rules of their minor version is known fr
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
 _HEADLESS_LABEL = "service.kubernetes.io/headless"
@@ -195,3 +196,9 @@ _V1_38 = replace(_V1_37, name="1.38", localhost_nodeports_need_127_0_0_1=True, n
 PROXY_VERSIONS: dict[str, ProxyVersion] = {version.name: version for version in (
     _V1_24, _V1_25, _V1_26, _V1_27, _V1_28, _V1_29, _V1_30, _V1_31, _V1_32, _V1_33_0, _V1_33, _V1_34, _V1_35, _V1_36,
     _V1_37, _V1_38)}
+
+
+def versions_with(versions: Iterable[ProxyVersion], **features: bool | None) -> list[ProxyVersion]:
+    """Return the versions whose fields have these values. None stands for a value that is not known."""
+    return [version for version in versions
+            if all(value in (None, getattr(version, name)) for name, value in features.items())]

@@ -60,6 +60,10 @@ class LockError(ToolError):
     """Another program held the xtables lock for longer than ``lock_timeout``."""
 
 
+class BusyError(ToolError):
+    """A command did not complete because other programs changed nftables. A write may or may not be in the kernel."""
+
+
 class ToolTimeoutError(ToolError):
     """A command was killed because it did not finish. What it was to write may or may not be in the kernel.
 

@@ -9,28 +9,58 @@ from collections.abc import Sequence
 from typing import Any, NamedTuple
 
 from ..netfilter.model import IPV4, IPV6
+from ..text_enum import TextEnum
 
 #: ``DNS`` is UDP with a query. ``ECHO`` is ICMP, and has no port.
 TCP, UDP, DNS, ECHO = "tcp", "udp", "dns", "echo"
 
-#: Outcomes of an attempt that prove the path. ``REFUSED``: the destination has sent a TCP reset.
-ANSWERED, REFUSED, SERVER_FAILURE = "answered", "refused", "server failure"
-ARRIVED = (ANSWERED, REFUSED, SERVER_FAILURE)
-#: Outcomes that are failures. ``REJECTED``: by an ICMP error, or by the source's own kernel.
-NO_REPLY, REJECTED = "no reply", "rejected"
-LOST = (NO_REPLY, REJECTED)
-#: Outcomes that prove nothing: a sidecar has accepted the connection, or a UDP server may ignore the datagram.
-INTERCEPTED, IGNORED = "intercepted", "ignored"
-
-#: What a node expects of a connection. ``DENIED``: by a network policy. ``OPEN``: the node cannot tell.
-PASSES, DENIED, STOPPED, DIVERTED, OPEN = "passes", "denied", "stopped", "diverted", "open"
-
-#: Outcomes of full-sized packets. ``REDUCED``: "packet too big" came back, and the size that it named passes.
-FITS, REDUCED, VANISHED, NO_ECHO = "fits", "reduced", "vanished", "no echo"
 #: Kinds of packets that a watcher sees.
 REQUEST, REPLY, RESET, ICMP_ERROR = "request", "reply", "reset", "ICMP"
 #: Where a link leads. ``INTO_VPN``: the packet goes on in a form that no watcher recognises.
 TO_POD, TO_NETWORK, INTO_VPN = "pod", "network", "vpn"
+
+
+class AttemptOutcome(TextEnum):
+    """What became of a connection that was tried."""
+
+    ANSWERED = "answered"
+    #: The destination has sent a TCP reset.
+    REFUSED = "refused"
+    SERVER_FAILURE = "server failure"
+    NO_REPLY = "no reply"
+    #: By an ICMP error, or by the source's own kernel.
+    REJECTED = "rejected"
+    #: A sidecar has accepted the connection.
+    INTERCEPTED = "intercepted"
+    #: A UDP server may ignore the datagram.
+    IGNORED = "ignored"
+
+
+class Expectation(TextEnum):
+    """What a node expects of a connection."""
+
+    PASSES = "passes"
+    #: By a network policy.
+    DENIED = "denied"
+    STOPPED = "stopped"
+    DIVERTED = "diverted"
+    #: The node cannot tell.
+    OPEN = "open"
+
+
+class SizeOutcome(TextEnum):
+    """What became of full-sized packets."""
+
+    FITS = "fits"
+    #: "Packet too big" came back, and the size that it named passes.
+    REDUCED = "reduced"
+    VANISHED = "vanished"
+    NO_ECHO = "no echo"
+
+
+#: The outcomes that prove the path, and the failures. The others prove nothing.
+ARRIVED = (AttemptOutcome.ANSWERED, AttemptOutcome.REFUSED, AttemptOutcome.SERVER_FAILURE)
+LOST = (AttemptOutcome.NO_REPLY, AttemptOutcome.REJECTED)
 
 
 def family_in(text: str) -> str:
@@ -63,7 +93,7 @@ class Attempt(NamedTuple):
     """One connection that was tried."""
 
     connection: Connection
-    outcome: str
+    outcome: AttemptOutcome
     #: For people.
     detail: str
     #: The size in bytes of the largest packet that this TCP connection would send; otherwise 0.
@@ -73,7 +103,7 @@ class Attempt(NamedTuple):
 class Sizes(NamedTuple):
     """What echo requests tell about large packets. Sizes are in bytes, with the IP header."""
 
-    outcome: str
+    outcome: SizeOutcome
     #: The MTU of the source, or the size that has vanished.
     mtu: int = 0
     #: The largest size that was answered.
@@ -84,7 +114,7 @@ class Prediction(NamedTuple):
     """What the rules and routes of one node do with a connection."""
 
     connection: Connection
-    outcome: str
+    outcome: Expectation
     #: For people; empty if it passes.
     reason: str = ""
     #: The source address with which the request leaves the node.
@@ -117,8 +147,9 @@ class TrialResult(NamedTuple):
     def from_json(cls, values: Sequence[Any]) -> TrialResult:
         """Convert the result as JSON has it."""
         attempts, predictions, sizes, problem = values
-        return cls([Attempt(Connection(*connection), *rest) for connection, *rest in attempts],
-                   _predictions(predictions), sizes and Sizes(*sizes), problem)
+        return cls([Attempt(Connection(*connection), AttemptOutcome(outcome), *rest)
+                    for connection, outcome, *rest in attempts],
+                   _predictions(predictions), sizes and Sizes(SizeOutcome(sizes[0]), *sizes[1:]), problem)
 
 
 class Sighting(NamedTuple):
@@ -249,4 +280,4 @@ def _connections(values: Sequence[Any]) -> list[Connection]:
 
 
 def _predictions(values: Sequence[Any]) -> list[Prediction]:
-    return [Prediction(Connection(*connection), *rest) for connection, *rest in values]
+    return [Prediction(Connection(*connection), Expectation(outcome), *rest) for connection, outcome, *rest in values]

@@ -13,20 +13,7 @@ import struct
 import time
 from contextlib import suppress
 
-from .model import (
-    ANSWERED,
-    DNS,
-    IGNORED,
-    INTERCEPTED,
-    NO_REPLY,
-    REFUSED,
-    REJECTED,
-    SERVER_FAILURE,
-    TCP,
-    UDP,
-    Attempt,
-    Connection,
-)
+from .model import DNS, TCP, UDP, Attempt, AttemptOutcome, Connection
 from .tags import set_tag, trailer
 
 #: Level and name of the options IP_RECVERR and IPV6_RECVERR.
@@ -67,15 +54,15 @@ def attempt(connection: Connection, seconds: float, in_pod: bool, tag: int = 0) 
                 return _exchange(client, connection, tag)
         except OSError as error:
             if not error.strerror:
-                return Attempt(connection, IGNORED if connection.protocol == UDP else NO_REPLY,
-                               f"no reply in {seconds:g} s")
+                outcome = AttemptOutcome.IGNORED if connection.protocol == UDP else AttemptOutcome.NO_REPLY
+                return Attempt(connection, outcome, f"no reply in {seconds:g} s")
             sender = _icmp_sender(client)
             is_reset = error.errno == errno.ECONNREFUSED and connection.protocol == TCP and not sender
-            return Attempt(connection, REFUSED if is_reset else REJECTED,
+            return Attempt(connection, AttemptOutcome.REFUSED if is_reset else AttemptOutcome.REJECTED,
                            error.strerror.lower() + (f" (ICMP from {sender})" if sender else ""))
         if in_pod and connection.address != connection.source and _ends_here(client):
-            return Attempt(connection, INTERCEPTED, "accepted by a proxy in the source pod")
-        return Attempt(connection, ANSWERED, "connected", _largest_packet(client))
+            return Attempt(connection, AttemptOutcome.INTERCEPTED, "accepted by a proxy in the source pod")
+        return Attempt(connection, AttemptOutcome.ANSWERED, "connected", _largest_packet(client))
 
 
 def datagram(connection: Connection, tag: int = 0) -> bytes:
@@ -93,8 +80,8 @@ def _exchange(client: socket.socket, connection: Connection, tag: int) -> Attemp
         client.send(query)
     reply = client.recv(512)
     if connection.protocol == DNS and reply[:2] == query[:2] and len(reply) > 3 and reply[3] & 0xF == _SERVFAIL:
-        return Attempt(connection, SERVER_FAILURE, "got the reply SERVFAIL")
-    return Attempt(connection, ANSWERED, "got a reply")
+        return Attempt(connection, AttemptOutcome.SERVER_FAILURE, "got the reply SERVFAIL")
+    return Attempt(connection, AttemptOutcome.ANSWERED, "got a reply")
 
 
 def _dns_query(server: str, end: bytes) -> bytes:

@@ -9,7 +9,7 @@ from collections.abc import Sequence
 from threading import Lock
 
 from ..diagnosis.all_rules import read_all_rules
-from ..diagnosis.cause import FAILS
+from ..diagnosis.cause import Cause, Status
 from ..diagnosis.judge import judge
 from ..diagnosis.networks.all_cnis import hidden_policies
 from ..diagnosis.policies.denial import NETWORK_POLICY
@@ -20,7 +20,7 @@ from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import NEW, Branch, Packets
 from ..trace.model.ranges import only, single
 from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
-from .model import DENIED, DIVERTED, ECHO, OPEN, PASSES, STOPPED, TCP, UDP, Connection, Prediction, family_in
+from .model import ECHO, TCP, UDP, Connection, Expectation, Prediction, family_in
 
 
 class Predictor:
@@ -43,7 +43,8 @@ class Predictor:
                 exchanges = connect(rules, Branch(packets), from_node)
                 return _prediction(connection, exchanges, rules, unknown, may_translate)
             except NetfilterError as error:
-                return Prediction(connection, OPEN, f"the rules could not be evaluated: {error}", connection.source)
+                return Prediction(connection, Expectation.OPEN, f"the rules could not be evaluated: {error}",
+                                  connection.source)
 
     def _hidden_policies(self) -> list[str]:
         return [f"the network policies of {program} are not evaluated" for program in hidden_policies(self._node)]
@@ -61,22 +62,41 @@ def _first_packets(connection: Connection, rules: RuleSet) -> Packets:
 
 def _prediction(connection: Connection, exchanges: Sequence[Exchange], rules: RuleSet,
                 unknown: Sequence[str], may_translate: bool) -> Prediction:
-    causes = [cause for cause in map(judge, exchanges) if cause]
+    causes = list(filter(None, map(judge, exchanges)))
+    failures = [cause for cause in causes if cause.outcome == Status.FAILS]
+    if failures and len(failures) == len(exchanges):
+        return _failure(connection, failures)
     leaving = [exchange.request.branch.packets for exchange in exchanges]
-    if causes and len(causes) == len(exchanges) and all(cause.outcome == FAILS for cause in causes):
-        policy = next((cause for cause in causes if cause.code == NETWORK_POLICY), None)
-        return Prediction(connection, DENIED if policy else STOPPED, (policy or causes[0]).evidence, connection.source)
-    doubts = [*(f"some {cause.evidence}" if cause.outcome == FAILS else cause.evidence for cause in causes), *unknown]
+    if not may_translate and _is_diverted(connection, leaving):
+        # Whatever answers, it is not the endpoint.
+        return Prediction(connection, Expectation.DIVERTED, "a rule diverts the requests to another address",
+                          connection.source)
+    doubts = [f"some {cause.evidence}" if cause.outcome == Status.FAILS else cause.evidence for cause in causes]
+    doubts += unknown
+    source = _seen_source(connection, leaving, rules)
+    if not source:
+        doubts.append("the source address after the node's NAT is not known")
+    if doubts:
+        return Prediction(connection, Expectation.OPEN, doubts[0], source or connection.source, bool(failures))
+    return Prediction(connection, Expectation.PASSES, seen_source=source)
+
+
+def _failure(connection: Connection, causes: Sequence[Cause]) -> Prediction:
+    for cause in causes:
+        if cause.code == NETWORK_POLICY:
+            return Prediction(connection, Expectation.DENIED, cause.evidence, connection.source)
+    return Prediction(connection, Expectation.STOPPED, causes[0].evidence, connection.source)
+
+
+def _is_diverted(connection: Connection, leaving: Sequence[Packets]) -> bool:
+    destination = single(address_number(connection.address))
+    return connection.protocol == TCP and any(packets.destination != destination for packets in leaving)
+
+
+def _seen_source(connection: Connection, leaving: Sequence[Packets], rules: RuleSet) -> str:
+    """Return the source address with which the requests leave the node; empty if there are several."""
     # A pod of the DNS can reach itself through the Service, with another source.
     own = _first_packets(connection, rules).source
     sources = {packets.source for packets in leaving if packets.destination != own}
     source = only(sources.pop()) if len(sources) == 1 else None
-    if source is None:
-        doubts.append("the source address after the node's NAT is not known")
-    if connection.protocol == TCP and not may_translate and any(
-            packets.destination != single(address_number(connection.address)) for packets in leaving):
-        # Whatever answers, it is not the endpoint.
-        return Prediction(connection, DIVERTED, "a rule diverts the requests to another address", connection.source)
-    return Prediction(connection, OPEN if doubts else PASSES, doubts[0] if doubts else "",
-                      connection.source if source is None else rules.address_text(source),
-                      any(cause.outcome == FAILS for cause in causes))
+    return "" if source is None else rules.address_text(source)

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from .model import FITS, NO_ECHO, REDUCED, VANISHED, Connection, Sizes
+from .model import Connection, SizeOutcome, Sizes
 from .packets import open_socket
 
 
@@ -52,7 +52,7 @@ def try_sizes(connection: Connection, seconds: float, tcp_bytes: int = 0) -> Siz
         client.setsockopt(icmp.level, *icmp.unfragmented)
         client.connect((connection.address, 0))
         if not any(_answered(client, icmp, [_SMALL], seconds) for _try in range(2)):
-            return Sizes(NO_ECHO)
+            return Sizes(SizeOutcome.NO_ECHO)
         size = _path_mtu(connection, icmp)
         mtu = max(size, _route_mtu(connection, icmp))
         answered: set[int] = set()
@@ -67,8 +67,8 @@ def try_sizes(connection: Connection, seconds: float, tcp_bytes: int = 0) -> Siz
             answered = _answered(client, icmp, [size, *sorted(
                 (other for other in smaller if _SMALL < other < size), reverse=True), _SMALL], seconds)
     if size in answered:
-        return Sizes(FITS if size == mtu else REDUCED, mtu, size)
-    return Sizes(VANISHED, size, max(answered)) if answered else Sizes(NO_ECHO)
+        return Sizes(SizeOutcome.FITS if size == mtu else SizeOutcome.REDUCED, mtu, size)
+    return Sizes(SizeOutcome.VANISHED, size, max(answered)) if answered else Sizes(SizeOutcome.NO_ECHO)
 
 
 def _path_mtu(connection: Connection, icmp: _Icmp) -> int:

@@ -15,20 +15,17 @@ from itertools import islice
 from ..node_state.from_kernel import KernelState
 from .model import (
     ARRIVED,
-    DENIED,
-    DIVERTED,
     ECHO,
-    INTERCEPTED,
     LOST,
-    NO_ECHO,
-    OPEN,
-    PASSES,
     TCP,
     Attempt,
+    AttemptOutcome,
     Connection,
+    Expectation,
     Prediction,
     ProbeRequest,
     ProbeResponse,
+    SizeOutcome,
     Sizes,
     Trial,
     TrialResult,
@@ -94,7 +91,7 @@ def _run_to_service(pods: Sequence[Source], predictor: Predictor, seconds: float
     if trial.from_node:
         return _run_given({"": Source("")}, seconds, trial)
     for source, connection in islice(_pairs(pods, trial.connections), _MOST_ALTERNATIVES):
-        if source.is_used_for(connection) and predictor.predict(connection, True).outcome != DENIED:
+        if source.is_used_for(connection) and predictor.predict(connection, True).outcome != Expectation.DENIED:
             return TrialResult(list(filter(None, [_attempt_from(source, connection, seconds)])))
     return TrialResult((), problem=NO_POD)
 
@@ -136,19 +133,21 @@ def _run_predicted(pods: Sequence[Source], predictor: Predictor, seconds: float,
             continue
         prediction = _with_rules_of(pods, source.address, predictor.predict(connection))
         predictions.append(prediction)
-        if prediction.outcome not in (PASSES, OPEN):
-            untried += [] if prediction.outcome in (DENIED, DIVERTED) else [(source, connection)]
+        if prediction.outcome not in (Expectation.PASSES, Expectation.OPEN):
+            if prediction.outcome not in (Expectation.DENIED, Expectation.DIVERTED):
+                untried.append((source, connection))
         elif len(attempts) < MOST_ATTEMPTS and (tried := _attempt_from(source, connection, seconds)):
             attempts.append(tried)
             if tried.outcome in ARRIVED:
                 sizes = _sizes(source, tried, seconds) if trial.with_sizes else None
-                if not sizes or sizes.outcome != NO_ECHO:
+                if not sizes or sizes.outcome != SizeOutcome.NO_ECHO:
                     return TrialResult([tried], [prediction], sizes)
                 # A policy that names ports also denies ICMP, but perhaps not for the next pair.
                 without_echo = without_echo or TrialResult([tried], [prediction], sizes)
-            if tried.outcome == INTERCEPTED:
+            if tried.outcome == AttemptOutcome.INTERCEPTED:
                 behind_proxies.add(source)
-        if sum(prediction.outcome in (PASSES, OPEN) for prediction in predictions) >= _MOST_ALTERNATIVES:
+        hopeful = sum(prediction.outcome in (Expectation.PASSES, Expectation.OPEN) for prediction in predictions)
+        if hopeful >= _MOST_ALTERNATIVES:
             break
     if without_echo:
         return without_echo
@@ -190,6 +189,6 @@ def _sizes(source: Source, tried: Attempt, seconds: float) -> Sizes | None:
 
 
 def _with_rules_of(pods: Sequence[Source], address: str, prediction: Prediction) -> Prediction:
-    if prediction.outcome == PASSES and any(pod.address == address and pod.has_own_rules for pod in pods):
-        return prediction._replace(outcome=OPEN, reason="the rules inside of the pods are not evaluated")
+    if prediction.outcome == Expectation.PASSES and any(pod.address == address and pod.has_own_rules for pod in pods):
+        return prediction._replace(outcome=Expectation.OPEN, reason="the rules inside of the pods are not evaluated")
     return prediction

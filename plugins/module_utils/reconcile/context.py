@@ -5,10 +5,12 @@
 
 from __future__ import annotations
 
+import copy
 import threading
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from typing import Any
 
 from ..finding import Message
 from ..netfilter.errors import BackendError, NetfilterError
@@ -53,6 +55,14 @@ class RunContext:
         #: See ``Detection.newer``.
         self.newer: NewerVersion | None = None
         self._rules: list[CurrentRules] | None = None
+
+    def with_options(self, changes: Mapping[str, Any]) -> RunContext:
+        """Return a context of the same run with other options. It shares node state, timer and warnings."""
+        if not changes:
+            return self
+        context = copy.copy(self)
+        context.options, context._rules = replace(self.options, **changes), None
+        return context
 
     def families(self, absent: bool = False) -> list[str]:
         """Return the address families. Rules of a family that has been disabled can still be removed and gathered."""

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from ..finding import Message
@@ -29,7 +29,9 @@ class EarlierRuns(NamedTuple):
     params: Mapping[str, Any] = {}
     #: The options that are not inherited, neither from these parameters nor from the rules.
     explicit: frozenset[str] = frozenset()
-    #: All parameters of the last-applied configuration. Only modules with the option ``exclusive`` get them.
+    #: The record of the entries, and all parameters of the last-applied configuration. Only modules with the option
+    #: ``exclusive`` get them.
+    record: Mapping[str, Any] = {}
     stored: Mapping[str, Any] = {}
 
 
@@ -54,8 +56,12 @@ class Detection(Generic[Params_co]):
     adopted: Collection[str] = ()
     #: Set if the node's rules are those of a version that may write more than we know.
     newer: NewerVersion | None = None
-    #: Records what later runs need to know. It is called when the node has the desired state.
-    record: Callable[[], None] | None = None
+    #: Return the record of the entries that the node has after the run. None if the module has no entries.
+    record: Callable[[], Mapping[str, Any]] | None = None
+    #: True if a task for single entries changes one. That is a write for the guard, even if no rule changes.
+    changes_entries: bool = False
+    #: The options of the run that differ from those of the task, because it also writes the entries of other tasks.
+    run_options: Mapping[str, Any] = field(default_factory=dict)
     #: False if the cluster has Nodes, and none of them is this host.
     is_node: bool = True
 

@@ -39,8 +39,6 @@ def result_of_run(found: Detection[ModuleOptions], context: RunContext,
     try:
         if not found.not_compared:
             result = carry_out()._replace(detected=found.detected)
-            if found.record and not context.options.check_mode:
-                found.record()
             context.warnings += context.node.warnings
             if result.summary:
                 result = result._replace(

@@ -10,6 +10,7 @@ from contextlib import contextmanager
 from typing import Any, NamedTuple
 
 from ..netfilter.errors import NetfilterError, ToolError
+from ..netfilter.kernel.repetition import renew_limit
 from .timings import PhaseTimer
 
 
@@ -53,6 +54,7 @@ def _undo_all(error: NetfilterError, applied: Sequence[Undo]) -> ReconcileError:
     failures: dict[str, str] = {}
     notes: list[str] = []
     for label, undo in reversed(applied):
+        renew_limit()
         try:
             undone += undo(notes)
         except Exception as failure:

@@ -15,7 +15,7 @@ from ..netfilter.errors import FlowError, NetfilterError
 from ..netfilter.kernel.conntrack import FlowSelector, find_flows
 from ..netfilter.kernel.programs import OtherProgram, describe
 from ..trace.compare.rows import traffic_of
-from ..trace.compare.traffic import unfinished_of
+from ..trace.compare.traffic import foreign_source_warnings, unfinished_of
 from .context import RunContext
 from .dataplane import RunPlan
 from .differences import Differences
@@ -64,6 +64,7 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
             return result._replace(differences=differences)
         with timer.phase("traffic"):
             traffic = traffic_of(plan.rules_changes(), plan.service_of)
+        context.warnings += foreign_source_warnings(traffic)
         if not traffic["complete"]:
             summary = summary._replace(notes=[*summary.notes, f"Some effects are unknown: {unfinished_of(traffic)}"])
         return result._replace(summary=summary, differences=differences, traffic=traffic)

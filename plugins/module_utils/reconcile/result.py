@@ -16,6 +16,9 @@ from ..trace.compare.traffic import TrafficEffects
 from .dataplane import DataplanePlan, PlanSummary
 from .differences import Differences
 
+#: The key of a node's summary in the result of a module. Only reports read it.
+SUMMARY = "summary"
+
 
 class RunResult(NamedTuple):
     """What a run or an audit of one module has found and done. None stands for a part that it does not have."""

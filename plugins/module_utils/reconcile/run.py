@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from ..netfilter.kernel.repetition import renew_limit
 from ..netfilter.model import FAMILIES
 from .additions.plan import plan_with_additions
 from .context import RunContext
@@ -26,6 +27,7 @@ def run(context: RunContext, build: Callable[[], Dataplane],
     Raises ``NetfilterError``, and what ``build`` raises for invalid input.
     """
     options = context.options
+    renew_limit()
     with context.timer.phase("input"):
         dataplane = build()
     try:

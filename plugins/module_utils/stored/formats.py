@@ -38,8 +38,9 @@ def _with_feature_gates(old: Content) -> Content:
 LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied, dict,
                                                      lambda old: {**old, "kept": {}}, _with_feature_gates])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
+#: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
 ROLLBACK_SNAPSHOT = Format("rollback snapshot", [version_1.rollback_snapshot,
-                                                 lambda old: {**old, "calico": {}}])
+                                                 lambda old: {**old, "calico": {}}, lambda old: {**old, "records": {}}])
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
@@ -57,7 +58,9 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict], ke
 
 # Only on the controller.
 #: Version 3 adds ``losses``. An older plan counts as one that has shown none.
-PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}}], key="plan_format")
+#: Version 4 adds ``changes``, and has other words for the connections in ``losses``.
+PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}},
+                       lambda old: {**old, "changes": [], "losses_in_old_words": True}], key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
 AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict], key="verify_format")
 LAST_SERVICES = Format("services of the last snapshot")

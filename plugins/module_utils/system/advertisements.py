@@ -9,7 +9,7 @@ import glob
 import os
 from typing import NamedTuple
 
-from .changes import read_text
+from ..state_dir import read_text
 
 #: The flag of routes that the kernel has from advertisements. Those of a network manager lack it, and they stay.
 _RTF_ADDRCONF = 0x40000

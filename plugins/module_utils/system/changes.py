@@ -10,22 +10,11 @@ import os
 import stat
 from typing import Any
 
-from ..state_dir import write_atomically
+from ..state_dir import read_text, write_atomically
 from ..stored.format import StateError
 
 _MODE = 0o644
 _SELINUX_LABEL = "security.selinux"
-
-
-def read_text(path: str) -> str | None:
-    """Return the content of a file; None if it does not exist. Raises ``StateError``."""
-    try:
-        with open(path, encoding="utf-8", errors="surrogateescape") as file:
-            return file.read()
-    except (FileNotFoundError, NotADirectoryError):
-        return None
-    except OSError as error:
-        raise StateError(f"{path} cannot be read: {error.strerror}") from None
 
 
 class SystemChanges:

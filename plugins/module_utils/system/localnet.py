@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from enum import Enum
 
+from ..kube_proxy.iptables.read_options import accepts_localhost
 from ..netfilter.errors import BackendError
 from ..netfilter.kernel.backend import find_tools, legacy_tables
 from ..netfilter.kernel.iptables import LEGACY, NFT
@@ -44,17 +45,11 @@ def needs_route_localnet(rules: ServiceRules, stage: str) -> bool:
 
 def classify(chains: Sequence[Iterable[str]], has_nftables_mode: bool) -> ServiceRules:
     """Return the kind of service rules. ``chains``: the rules of KUBE-SERVICES in each backend that has it."""
-    if any(_serves_localhost(rule) for chain in chains for rule in chain):
+    if any(accepts_localhost(rule) for chain in chains for rule in chain):
         return ServiceRules.WITH_LOCALHOST
     if chains or has_nftables_mode:
         return ServiceRules.WITHOUT_LOCALHOST
     return ServiceRules.MISSING
-
-
-def _serves_localhost(rule: str) -> bool:
-    """Return whether a rule is the jump to the node ports for all local addresses, or for one of loopback."""
-    # IPVS mode jumps to KUBE-NODE-PORT. iptables prints a match of addresses, also a negated one, before any -m.
-    return rule.endswith(" -j KUBE-NODEPORTS") and rule.startswith(("-m ", "-d 127."))
 
 
 def read_service_rules() -> ServiceRules:

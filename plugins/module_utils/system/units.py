@@ -11,7 +11,8 @@ from collections.abc import Sequence
 
 from ..netfilter.errors import ToolError, ToolTimeoutError
 from ..netfilter.kernel.process import find_tool, run_tool
-from .changes import SystemChanges, read_text
+from ..state_dir import read_text
+from .changes import SystemChanges
 
 #: systemctl is ended after 20 idle seconds, but systemd gives a service 90 to start or stop. A new call waits for the
 #: same job.

@@ -13,9 +13,10 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any
 
-from ..host_notes import HostNotes
-from ..node.transfer import remote_state_dir
-from ..report.host_ranges import compact_hosts
+from ..common.host_notes import HostNotes
+from ..common.node.running_guards import RUNNING_GUARDS
+from ..common.node.transfer import remote_state_dir
+from ..common.report.host_ranges import compact_hosts
 from .commands import confirm_command, rollback_command
 
 _NOTES = "armed-guards"
@@ -40,6 +41,7 @@ def noting_guard(host: str, arguments: dict[str, Any], check_mode: bool,
             notes.discard(host)
     elif not check_mode and arguments.get("run_id") in (None, "", noted.get("run_id")):
         notes.discard(host)
+        RUNNING_GUARDS.discard(host)
     return result
 
 

@@ -11,7 +11,7 @@ from typing import Any
 from ansible.errors import AnsibleConnectionFailure
 from ansible.plugins.connection import ConnectionBase
 
-from ..report.results import UNREACHABLE
+from ..common.report.results import UNREACHABLE
 
 
 def failing_if_lost(run: Callable[[], dict[str, Any]], variables: Mapping[str, Any]) -> dict[str, Any]:

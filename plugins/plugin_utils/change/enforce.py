@@ -9,12 +9,12 @@ from collections.abc import Iterator, Mapping
 from typing import Any
 
 from ...module_utils.stored.format import StateError
-from ..cluster.file import load_items
-from ..report.plan_file import is_planned_input, read_plan
+from ..common.cluster.file import load_items
+from ..common.report.values import first_of
 from .losses import LOSSES, unshown_losses
 from .objects import fixed_part, unreviewed_objects
+from .report.plan_file import is_planned_input, read_plan
 from .review import unreviewed
-from .values import first_of
 
 
 class EnforcedPlan:
@@ -27,6 +27,11 @@ class EnforcedPlan:
         if current_endpoints and not self._review:
             raise StateError(f"nodenet_current_endpoints: true needs a plan that was made with it, but {name} was not. "
                              "Run plan.yml again with this variable, or apply without it")
+
+    @property
+    def has_snapshot(self) -> bool:
+        """Whether all hosts of the plan had the same cluster."""
+        return bool(self._plan["snapshot"].get("sha256"))
 
     def input_problem(self, snapshot: Mapping[str, Any]) -> str:
         """Compare the result of ``cluster_snapshot`` with the input of the plan."""
@@ -57,9 +62,11 @@ class EnforcedPlan:
 
     def loss_problem(self, host: str, results: Mapping[str, Mapping[str, Any]]) -> str:
         """Compare the connections that the modules would drop or reject with those that the plan has shown."""
-        texts = [text for name, result in results.items() for text in unshown_losses(
-            self._shown_losses(host, name), result.get("traffic"),
-            result.get("plan_sha256") == self._plan["hosts"][host].get(name))]
+        texts: list[str] = []
+        for name, result in results.items():
+            is_as_planned = result.get("plan_sha256") == self._plan["hosts"][host].get(name)
+            texts += unshown_losses(self._shown_losses(host, name), result.get("traffic"), is_as_planned,
+                                    bool(self._plan.get("losses_in_old_words")))
         if not texts:
             return ""
         return f"nodenet_strict: {self._name} did not show these lost connections: {first_of(texts, '; ')}"

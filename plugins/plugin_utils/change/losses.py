@@ -8,10 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from ...module_utils.trace.compare.effects import DROPPED, REJECTED
+from ...module_utils.trace.compare.effects import Effect
 from ...module_utils.trace.compare.traffic import unfinished_of
 
-LOSSES = (DROPPED, REJECTED)
+LOSSES = (Effect.DROPPED.value, Effect.REJECTED.value)
 
 
 def shown_losses(traffic: Mapping[str, Any] | None) -> dict[str, list[str]]:
@@ -23,16 +23,19 @@ def shown_losses(traffic: Mapping[str, Any] | None) -> dict[str, list[str]]:
 
 
 def unshown_losses(shown: Mapping[str, Sequence[str]], traffic: Mapping[str, Any] | None,
-                   is_as_planned: bool) -> Iterator[str]:
+                   is_as_planned: bool, in_old_words: bool = False) -> Iterator[str]:
     """Yield the losses in ``traffic`` that the plan did not show.
 
     ``is_as_planned``: the rules change exactly as in the plan. Then the plan has also said what its list leaves out.
+    ``in_old_words``: an earlier release has made the plan. It had other names for the connections to a range.
     """
     if not traffic:
         return
     for effect in LOSSES:
         listed = [change for change in traffic["changes"] if effect in change["effects"]]
-        yield from (change["text"] for change in listed if _connections(change) not in shown.get(effect, ()))
+        may_have_other_name = in_old_words and is_as_planned and effect in shown
+        yield from (change["text"] for change in listed if _connections(change) not in shown.get(effect, ())
+                    and (change["service"] or not may_have_other_name))
         # A module refuses an effect by itself, with all destinations compared, if the plan had none of it.
         if effect not in shown or is_as_planned:
             continue

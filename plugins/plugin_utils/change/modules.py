@@ -5,8 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
-from pathlib import Path
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
@@ -14,16 +13,24 @@ from ansible.module_utils.common.validation import check_type_list
 from ansible.module_utils.common.yaml import yaml_load
 from ansible.utils.display import Display
 
-from ..inner_action import load_action
-from ..report.results import UNREACHABLE, without_index
-from ..settings import KUBE_PROXY, Options, Variables, audited_modules, node_options
+from ...module_utils.agent.last_applied import MODULE_ORDER
+from ...module_utils.state_dir import CACHE, CACHE_SUFFIX
+from ..common.files import COLLECTION
+from ..common.inner_action import load_action
+from ..common.node.agent import run_shared
+from ..common.node.transfer import remote_state_dir
+from ..common.report.results import OUTLOOK, UNREACHABLE, without_index
+from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, task_options
+from ..common.templating import as_template
 from .review import with_options
 
-_ROLES = Path(__file__).resolve().parents[3] / "roles"
+_ROLES = COLLECTION / "roles"
 #: The defaults that the role ``node`` loads. Variables of the user may refer to them.
-_DEFAULTS = {name: value
+_DEFAULTS = {name: as_template(value)
              for path in ("node/defaults/main.yml", "kube_nat/defaults/node.yml", "calico_nat/defaults/node.yml")
              for name, value in yaml_load((_ROLES / path).read_text(encoding="utf-8")).items()}
+#: What the tasks of the role ``node`` set. So ``settings.py`` decides everything for them and for this file alike.
+_OF_ROLE_TASKS = {"nodenet_role_options": True, "nodenet_node_options": True}
 _FOR_ANSIBLE = ("warnings", "deprecations")
 
 
@@ -48,30 +55,27 @@ class NodeModules:
     def __init__(self, action: Any, variables: Variables, cluster: str) -> None:
         """``action``: the plugin of the task. ``cluster``: the snapshot; empty if the host has its own input."""
         self._action = action
-        self._values = {**_DEFAULTS, **variables.raw, "kube_nat_result": None}
+        self._values = {**_DEFAULTS, **variables.raw, **_OF_ROLE_TASKS, "kube_nat_result": None, STORED_BEFORE: None}
         if cluster and "node_cluster" not in variables.extra:
             self._values["node_cluster"] = cluster
-        self._has_own_remember = "node_remember" in variables.raw
         self._templar = action._templar.copy_with_new_env(available_variables=self._values)
         self._variables = Variables(self._values, self._templar, variables.extra)
         #: What Ansible has discovered about the node. The task returns it, so that later tasks need not look again.
         self.facts: dict[str, Any] = {}
+        #: The arguments that each module has got on the node.
+        self._sent: dict[str, Mapping[str, Any]] = {}
 
     def names(self) -> list[str]:
         """Return the modules that are switched on. Raises ``ValueError``."""
-        names = audited_modules(self._variables, has_calico=False)
-        # Saved files do not contain the node's addresses.
-        if self._variables.get("calico_nat_saves") and not self._variables.get("calico_nat_host_ips_addresses"):
-            return [name for name in names if name != "calico_host_ips"]
-        return names
+        return [name for name in MODULE_ORDER if is_switched_on(name, self._variables)]
 
     def run(self, demands: Demands) -> Iterator[tuple[str, dict[str, Any]]]:
         """Yield each module with its result. An error is a failed result, and a lost connection ends the list."""
-        names = self.names()
-        remembered = names if self._variables.is_on("node_persistence") else self._stored()
-        for name in names:
-            if not self._has_own_remember:
-                self._values["node_remember"] = name in remembered
+        if not self._variables.is_on("node_persistence"):
+            # The modules report a node that cannot be reached or read.
+            self._values[STORED_BEFORE] = self._outcome_of(self._run_on_state_dir, "node_agent",
+                                                           {"state": "forgotten", "modules": []}, {})
+        for name in self.names():
             result = self._outcome_of(self._run_module, name, demands)
             if name == KUBE_PROXY:
                 self._values["kube_nat_result"] = result
@@ -79,30 +83,45 @@ class NodeModules:
             if result.get("unreachable"):
                 return
 
+    def outlook(self, results: Mapping[str, Mapping[str, Any]]) -> dict[str, Any] | None:
+        """Return the result of ``commands/outlook.py`` after ``run`` in check mode; None without Calico's modules."""
+        if results.keys() <= {KUBE_PROXY} or any(arguments.get("saves") for arguments in self._sent.values()):
+            return None
+        changing = [name for name, result in results.items() if result.get("plan_sha256")]
+        # Alone, kube-proxy's rules change no entry, and their effects are known.
+        runs = [{"module": name, "options": _for_outlook(name, self._sent[name])}
+                for name in changing if changing != [KUBE_PROXY]]
+        return self.command(OUTLOOK, {"runs": runs})
+
+    def command(self, name: str, arguments: Mapping[str, Any]) -> dict[str, Any]:
+        """Return the result of a command of ``nodenet_module.py`` that only reads the node."""
+        action = self._load(KUBE_PROXY, KUBE_PROXY, {})
+        action._task.check_mode = True
+        return self._outcome_of(run_shared, action, name, arguments, self._values)
+
+    def options(self, module: str) -> Options:
+        """Return the options that the variables give a module."""
+        return task_options(module, {}, self._variables)
+
     def guard(self, arguments: Mapping[str, Any], variables: Mapping[str, str] | None = None) -> dict[str, Any]:
         """Return the result of ``commit_guard``. ``variables``: the variables that give more options, by option."""
         return self._outcome_of(self._run_on_state_dir, "commit_guard", arguments, variables or {})
-
-    def _stored(self) -> Collection[str]:
-        """Return the modules with a last-applied configuration. It would undo this run, so they must update it."""
-        arguments = {"state": "forgotten", "modules": []}
-        # The modules report a node that cannot be reached or read.
-        return list(self._outcome_of(self._run_on_state_dir, "node_agent", arguments, {}).get("stored", ()))
 
     def _run_on_state_dir(self, module: str, arguments: Mapping[str, Any], names: Mapping[str, str]) -> dict[str, Any]:
         action = self._load("commit_guard", module, arguments)
         if module == "node_agent":
             action._task.check_mode = True
-        self._values["nodenet_task_options"] = {"state_dir": "node_state_dir", **names}
-        return dict(action.run(task_vars=self._values))
+        return dict(action.run(task_vars={**self._values, "nodenet_role_options": False,
+                                          "nodenet_task_options": {"state_dir": "node_state_dir", **names}}))
 
     def _run_module(self, module: str, demands: Demands) -> dict[str, Any]:
-        options = node_options(module, self._variables)
+        options = self.options(module)
         add_demands(module, options, demands)
         action = self._load(KUBE_PROXY, module, options.values)
         if demands.only_checks:
             action._task.check_mode, action._task.diff = True, False
         result = dict(action.run_module(options, self._values))
+        self._sent[module] = action.sent_arguments
         return with_options(module, options.values, result) if demands.review and not result.get("failed") else result
 
     def _load(self, plugin: str, module: str, arguments: Mapping[str, Any]) -> Any:
@@ -119,6 +138,15 @@ class NodeModules:
             return {"failed": True, "msg": error.message}
         self.facts.update(result.pop("ansible_facts", {}))
         return result
+
+
+def _for_outlook(module: str, sent: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the arguments that a module has got, for a second run on the node."""
+    arguments = {**sent, "review": False} if module == KUBE_PROXY else dict(sent)
+    if sent.get("cluster_sha256") and sent.get("remote_src") is True:
+        # A file that was just sent is no longer in the temporary directory. The module has copied it to the cache.
+        arguments["cluster"] = [remote_state_dir(arguments).file(CACHE, sent["cluster_sha256"] + CACHE_SUFFIX)]
+    return arguments
 
 
 def add_demands(module: str, options: Options, demands: Demands) -> None:

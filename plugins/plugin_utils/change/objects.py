@@ -15,7 +15,7 @@ from typing import Any
 
 from ...module_utils.cluster.kept_fields import POOL_RULE_FIELDS, PROXY_CONFIG_KEY
 from ...module_utils.kube_proxy.versions import PROXY_NAME_LABEL
-from .values import changed_fields
+from ..common.report.values import changed_fields
 
 _PROXY_KINDS = ("Service", "ServiceCIDR", "ConfigMap")
 _CALICO_KINDS = ("IPPool", "BGPConfiguration", "FelixConfiguration", "ClusterInformation")

@@ -10,8 +10,8 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ..report.host_ranges import compact_hosts
-from ..report.results import error_of
+from ..common.report.host_ranges import compact_hosts
+from ..common.report.results import error_of
 
 CHANGED = "changed"
 UNCHANGED = "unchanged"

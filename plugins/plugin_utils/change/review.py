@@ -15,7 +15,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.kube_proxy.review.outline import Change
-from .values import changed_fields, first_of
+from ..common.report.values import changed_fields, first_of
 
 #: Options that do not describe the desired state, and the input, which is compared by its effect on rules.
 _NOT_FIXED = ("cluster", "cluster_sha256", "remote_src", "services", "endpoint_slices", "guard", "expect_plan",

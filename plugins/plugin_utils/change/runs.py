@@ -19,8 +19,8 @@ from ...module_utils.agent.commit_confirm.guard import ROLLED_BACK, format_time
 from ...module_utils.agent.commit_confirm.history import ARMED
 from ...module_utils.stored.format import StateError
 from ...module_utils.stored.formats import LAST_RUN
-from ..files import write_private
-from ..report.host_ranges import compact_hosts
+from ..common.files import write_private
+from ..common.report.host_ranges import compact_hosts
 
 #: The values of ``nodenet_rollback_run`` that are not the id of a run.
 NEWEST = "newest"

@@ -11,7 +11,7 @@ from typing import Any
 
 from ansible.module_utils.common.validation import check_type_list
 
-from ..settings import as_switch
+from ..common.settings import as_switch
 from .enforce import EnforcedPlan
 from .probes import probe_steps
 

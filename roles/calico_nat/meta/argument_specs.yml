@@ -243,10 +243,15 @@ argument_specs:
       calico_nat_cluster:
         description:
           - Paths of files with the cluster's Kubernetes objects. A single file
-            is usually enough. This is the output of C(kubectl get nodes,services,endpointslices
-            -A -o json) or a snapshot of M(metal.nodenet.cluster_snapshot). It can
-            be JSON or YAML, and can be compressed with gzip. A file on the controller
-            can be encrypted with Ansible Vault.
+            is usually enough. This is the output of C(kubectl get KINDS -A -o json)
+            or a snapshot of M(metal.nodenet.cluster_snapshot). It can be JSON or
+            YAML, and can be compressed with gzip. A file on the controller can
+            be encrypted with Ansible Vault.
+          - For kube-proxy's rules, the kinds are C(nodes,services,endpointslices).
+            The Calico modules need C(nodes,felixconfigurations,clusterinformations).
+            Add C(ippools) for M(metal.nodenet.calico_masq), C(pods) for M(metal.nodenet.floating_ip),
+            and C(bgpconfigurations) for M(metal.nodenet.service_loop_block). See
+            C(docs/objects.md).
           - A file can contain several documents, such as JSON lines. It can also
             be the output of C(kubectl get --watch), of which only the last state
             of each object counts. Deleted objects are recognised only with the
@@ -486,16 +491,9 @@ argument_specs:
           - If the module has rules in the other one of iptables and nftables, it
             first writes the new rules and then removes the old ones. O(calico_nat_state=absent)
             removes its rules from both.
-          - Detected by default. V(bpf) follows from C(bpfEnabled). If Felix is
-            running, its setting C(nftablesMode) decides between the others, or
-            else the place of its rules. If it is not running, the node keeps the
-            dataplane of the module's rules, of the last-applied configuration or
-            of other rules of Calico. Only C(nftablesMode) with the value C(Enabled)
-            or C(Disabled) moves it, unless a stopped Felix has left its rules in
-            the old dataplane.
-          - A node without any rules of Calico gets V(nftables) if Calico is known
-            to be 3.32 or later, C(nftablesMode) is C(Auto) or not set, and kube-proxy
-            is in nftables mode.
+          - Detected by default, from Felix's settings C(bpfEnabled) and C(nftablesMode)
+            and from the rules on the node. C(docs/detection.md) has the order of
+            these sources.
         type: str
         choices:
           - iptables
@@ -523,6 +521,7 @@ argument_specs:
           - V(unmasqueraded) and V(masqueraded) - the receiver sees another source
             address than before.
           - V(endpoints) - other endpoints get the connections, or in other proportions.
+          - V(affinity) - clients begin or cease to keep their endpoint.
           - V(delivered) - connections arrive that were dropped, rejected or not
             translated before.
           - V(refused) - connections that did not arrive before are rejected instead
@@ -542,6 +541,7 @@ argument_specs:
           - unblocked
           - masqueraded
           - endpoints
+          - affinity
           - delivered
           - refused
         default: []
@@ -564,16 +564,9 @@ argument_specs:
           - If the module has rules in the other one of iptables and nftables, it
             first writes the new rules and then removes the old ones. O(calico_nat_state=absent)
             removes its rules from both.
-          - Detected by default. V(bpf) follows from C(bpfEnabled). If Felix is
-            running, its setting C(nftablesMode) decides between the others, or
-            else the place of its rules. If it is not running, the node keeps the
-            dataplane of the module's rules, of the last-applied configuration or
-            of other rules of Calico. Only C(nftablesMode) with the value C(Enabled)
-            or C(Disabled) moves it, unless a stopped Felix has left its rules in
-            the old dataplane.
-          - A node without any rules of Calico gets V(nftables) if Calico is known
-            to be 3.32 or later, C(nftablesMode) is C(Auto) or not set, and kube-proxy
-            is in nftables mode.
+          - Detected by default, from Felix's settings C(bpfEnabled) and C(nftablesMode)
+            and from the rules on the node. C(docs/detection.md) has the order of
+            these sources.
         type: str
         choices:
           - iptables
@@ -598,16 +591,9 @@ argument_specs:
           - If the module has rules in the other one of iptables and nftables, it
             first writes the new rules and then removes the old ones. O(calico_nat_state=absent)
             removes its rules from both.
-          - Detected by default. V(bpf) follows from C(bpfEnabled). If Felix is
-            running, its setting C(nftablesMode) decides between the others, or
-            else the place of its rules. If it is not running, the node keeps the
-            dataplane of the module's rules, of the last-applied configuration or
-            of other rules of Calico. Only C(nftablesMode) with the value C(Enabled)
-            or C(Disabled) moves it, unless a stopped Felix has left its rules in
-            the old dataplane.
-          - A node without any rules of Calico gets V(nftables) if Calico is known
-            to be 3.32 or later, C(nftablesMode) is C(Auto) or not set, and kube-proxy
-            is in nftables mode.
+          - Detected by default, from Felix's settings C(bpfEnabled) and C(nftablesMode)
+            and from the rules on the node. C(docs/detection.md) has the order of
+            these sources.
         type: str
         choices:
           - iptables

@@ -13,10 +13,15 @@ argument_specs:
       kube_nat_cluster:
         description:
           - Paths of files with the cluster's Kubernetes objects. A single file
-            is usually enough. This is the output of C(kubectl get nodes,services,endpointslices
-            -A -o json) or a snapshot of M(metal.nodenet.cluster_snapshot). It can
-            be JSON or YAML, and can be compressed with gzip. A file on the controller
-            can be encrypted with Ansible Vault.
+            is usually enough. This is the output of C(kubectl get KINDS -A -o json)
+            or a snapshot of M(metal.nodenet.cluster_snapshot). It can be JSON or
+            YAML, and can be compressed with gzip. A file on the controller can
+            be encrypted with Ansible Vault.
+          - For kube-proxy's rules, the kinds are C(nodes,services,endpointslices).
+            The Calico modules need C(nodes,felixconfigurations,clusterinformations).
+            Add C(ippools) for M(metal.nodenet.calico_masq), C(pods) for M(metal.nodenet.floating_ip),
+            and C(bgpconfigurations) for M(metal.nodenet.service_loop_block). See
+            C(docs/objects.md).
           - A file can contain several documents, such as JSON lines. It can also
             be the output of C(kubectl get --watch), of which only the last state
             of each object counts. Deleted objects are recognised only with the
@@ -373,6 +378,7 @@ argument_specs:
           - V(unmasqueraded) and V(masqueraded) - the receiver sees another source
             address than before.
           - V(endpoints) - other endpoints get the connections, or in other proportions.
+          - V(affinity) - clients begin or cease to keep their endpoint.
           - V(delivered) - connections arrive that were dropped, rejected or not
             translated before.
           - V(refused) - connections that did not arrive before are rejected instead
@@ -392,6 +398,7 @@ argument_specs:
           - unblocked
           - masqueraded
           - endpoints
+          - affinity
           - delivered
           - refused
         default: []
@@ -416,8 +423,8 @@ argument_specs:
         description:
           - The feature gates of kube-proxy that change its rules, each with V(true)
             or V(false). For example, C(AllowServiceExternalIPs) with V(false) gives
-            the external IPs of Services no rules. C(docs/compatibility.md) lists
-            the gates. Other names are an error.
+            the external IPs of Services no rules. C(docs/detection.md) lists the
+            gates. Other names are an error.
           - Detected by default. Here, the ConfigMap comes before the last-applied
             configuration. C(detected) has this option only if a gate differs from
             its default.

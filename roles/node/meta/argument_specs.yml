@@ -5,6 +5,8 @@ argument_specs:
     description:
       - Runs the roles C(prerequisites), C(kube_nat), C(calico_nat) and C(persistence).
       - Options that several roles share have the prefix C(node_). All other options keep the prefix of their role.
+      - Lists of entries, such as C(calico_nat_floating_ip_mappings), also get the entries of all variables with the
+        same name, two underscores and a suffix, such as C(calico_nat_floating_ip_mappings__web).
     author:
       - The metal.nodenet authors
     options:
@@ -38,13 +40,16 @@ argument_specs:
       node_cluster: &node_cluster
         description:
           - Paths of files on the controller with the cluster's Kubernetes objects, see the option C(cluster) of the
-            modules. The playbooks set it to the snapshot that they create.
+            modules.
+          - The playbooks read these files, too, unless they have a source of their own such as C(nodenet_cluster_file).
+            They search a relative path in the working directory, and first in its directory C(files).
         type: list
         elements: path
         default: []
       node_name: &node_name
         description:
-          - Name of this node in the cluster. By default, the host name in lower case.
+          - Name of this node in the cluster. By default, the host name in lower case. If no Node has that name, the
+            host's name or address in the inventory selects the Node.
         type: str
         default: ""
       node_labels: &node_labels

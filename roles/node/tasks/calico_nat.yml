@@ -7,4 +7,3 @@
     public: false
   vars:
     nodenet_node_options: true
-    fleet_updates_stored: "{{ node_stored_modules | difference(['kube_nat_chains']) | length > 0 }}"

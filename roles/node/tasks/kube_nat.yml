@@ -8,5 +8,3 @@
     public: false
   vars:
     nodenet_node_options: true
-    fleet_updates_stored: "{{ 'kube_nat_chains' in node_stored_modules }}"
-  when: node_kube_nat | bool

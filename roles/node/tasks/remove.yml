@@ -25,8 +25,6 @@
         calico_nat_state: absent
         # If a later module fails, healing must not bring back the rules that are already removed.
         fleet_removes: true
-        kube_nat_remember: "{{ node_stored_modules | length > 0 }}"
-        calico_nat_remember: "{{ node_stored_modules | length > 0 }}"
   rescue:
     - name: Start healing again, because the remaining rules are still in use
       ansible.builtin.import_role:

@@ -3,7 +3,6 @@
 - name: Enable or stop restoring after reboots and flushes
   metal.nodenet.persist_rules:
     state: "{{ persistence_state if node_persistence | bool else 'forgotten' }}"
-    modules: "{{ node_unstored_modules }}"
     state_dir: "{{ node_state_dir }}"
     units: "{{ persistence_units }}"
     unit_dir: "{{ persistence_unit_dir }}"
@@ -11,5 +10,8 @@
     heal_interval: "{{ persistence_heal_interval }}"
     timeout: "{{ persistence_timeout }}"
     python: "{{ persistence_python }}"
+  vars:
+    # The action plugin then takes the option modules from the variables of the role node.
+    nodenet_node_options: true
   when: node_state == 'present' or not node_persistence | bool
   tags: [nodenet, persistence]

@@ -107,7 +107,7 @@ def without_id_of_block_jump(content):
 @pytest.mark.parametrize(("recording", "order"), [
     pytest.param(recording, order, id=f"{recording.folder.name}-{index}")
     for index, (recording, order) in enumerate(zip(RECORDINGS.values(), ORDERS[::2]))])
-@pytest.mark.sampled(every=12)
+@pytest.mark.slow
 def test_an_empty_node_gets_our_part_of_the_recording_in_any_order(felix_node, recording, order):
     for module in order:
         result = felix_node.module(module=module, **arguments_of(recording))

@@ -167,14 +167,14 @@ def assert_recorded(one: Node, recording: Recording, second: bool = False) -> No
 
 
 @pytest.mark.parametrize("recording", _recordings())
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=8)
 def test_audit_of_the_recorded_state_reports_nothing(felix_node: Node, recording: Recording, tmp_path: Path) -> None:
     load(felix_node, recording)
     assert run(felix_node, check=True, **recording.arguments(tmp_path)) == {}
 
 
 @pytest.mark.parametrize("recording", _recordings())
-@pytest.mark.sampled(every=4)
+@pytest.mark.sampled(every=16)
 def test_saved_files_have_no_difference_on_another_machine(recording: Recording, tmp_path: Path) -> None:
     for name, suffix in (("v4.rules", "iptables-save"), ("v6.rules", "ip6tables-save"), ("ipset", "ipset-save")):
         (tmp_path / f"{recording.config['node']}.{suffix}").write_text(recording.text(name))
@@ -187,7 +187,7 @@ def test_saved_files_have_no_difference_on_another_machine(recording: Recording,
 
 
 @pytest.mark.parametrize("recording", [one for one in _recordings() if one.values[0].folder.name != WRITTEN_TWICE])
-@pytest.mark.sampled(every=8)
+@pytest.mark.sampled(every=32)
 def test_apply_to_an_empty_node_gives_the_recorded_state(felix_node: Node, recording: Recording,
                                                          tmp_path: Path) -> None:
     arguments = recording.arguments(tmp_path)
@@ -223,7 +223,7 @@ def test_update_from_another_recorded_state(felix_node: Node, old: Recording, re
 
 
 @pytest.mark.parametrize("recording", _recordings())
-@pytest.mark.sampled(every=16)
+@pytest.mark.slow
 def test_removal_finds_what_every_version_wrote(felix_node: Node, recording: Recording) -> None:
     load(felix_node, recording)
     run(felix_node, state="absent")

@@ -8,12 +8,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.rules import (
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import Source, combine
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.read_options import (
     options_from_rules,
     versions_from_rules,
 )
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import Source, combine
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions import PROXY_VERSIONS
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family

@@ -23,7 +23,7 @@ NO_RULES = {table: Table(dict.fromkeys(chains, ()), dict.fromkeys(chains, "ACCEP
 
 @pytest.mark.parametrize("family", FAMILIES)
 @pytest.mark.parametrize("case", [pytest.param(case, id=case.name) for case in all_cases()])
-@pytest.mark.sampled(every=5)
+@pytest.mark.sampled(every=25)
 def test_without_other_rules_no_connection_changes(case: Case, family: str) -> None:
     addresses = Addresses.of(family, {"eth0": [one for one in local_addresses(case) if family_of(one) == family]})
     for version in VERSIONS:

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.filter.differing_hosts import differing_hosts
 from ansible_collections.metal.nodenet.plugins.filter.read_plan import read_plan
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.results import Recorder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import Recorder
 from support.fleet import TOP
 
 

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.all_codes import audit_codes
 from support.fleet import TOP
 
 

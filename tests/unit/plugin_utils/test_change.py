@@ -11,7 +11,10 @@ import pytest
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.objects import fixed_part, unreviewed_objects
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.probes import probe_steps
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.review import stored_review, unreviewed, with_options
-from ansible_collections.metal.nodenet.plugins.plugin_utils.unknown_variables import PLAYBOOK_VARIABLES, misspelled
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import (
+    PLAYBOOK_VARIABLES,
+    misspelled,
+)
 from support.fleet import TOP, cluster
 
 

@@ -11,9 +11,9 @@ from collections import Counter
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads import Pod
 from ansible_collections.metal.nodenet.plugins.module_utils.probes import model
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.survey import Survey
-from ansible_collections.metal.nodenet.plugins.plugin_utils.connect.targets import peers_in
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.matrix import MOST_NODES, matrix_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.survey import Survey
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.targets import peers_in
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.matrix import MOST_NODES, matrix_of
 from support.builders import endpoint, endpoint_slice, kubernetes_node, service
 from support.measured import measured_audit
 
@@ -64,11 +64,13 @@ def _silence(request):
     for trial in request.trials:
         connections = [connection._replace(source=source) for connection in trial.connections]
         trials.append(model.TrialResult(
-            [model.Attempt(connection, model.NO_REPLY, "no reply") for connection in connections],
-            [model.Prediction(connection, model.PASSES, "", source) for connection in connections]))
-    return model.ProbeResponse(trials, [model.Prediction(connection, model.PASSES) for connection in request.incoming])
+            [model.Attempt(connection, model.AttemptOutcome.NO_REPLY, "no reply") for connection in connections],
+            [model.Prediction(connection, model.Expectation.PASSES, "", source) for connection in connections]))
+    incoming = [model.Prediction(connection, model.Expectation.PASSES) for connection in request.incoming]
+    return model.ProbeResponse(trials, incoming)
 
 
+@pytest.mark.slow
 def test_requests_stay_small_and_rounds_few_if_nothing_works_on_1000_nodes():
     survey, sizes = Survey(cluster(1000), (), [f"n{number}" for number in range(1000)]), []
     while requests := survey.next_requests():

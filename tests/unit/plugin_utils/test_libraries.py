@@ -9,8 +9,8 @@ import sys
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.overlaps import read_ranges
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import select
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.overlaps import read_ranges
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import select
 
 
 def test_a_missing_netaddr_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:

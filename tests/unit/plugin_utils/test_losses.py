@@ -25,3 +25,11 @@ def traffic(*services, rejected=None, complete=True):
     (traffic("a", complete=False), False, ["not all connections were compared (too many destinations)"])])
 def test_only_listed_losses_count_as_shown(now, is_as_planned, expected):
     assert list(unshown_losses(shown_losses(traffic("a")), now, is_as_planned)) == expected
+
+
+@pytest.mark.parametrize(("is_as_planned", "in_old_words", "expected"), [
+    (True, True, ["b"]), (False, True, ["", "b"]), (True, False, ["", "b"])])
+def test_an_older_plan_covers_a_range_under_another_name_if_the_rules_are_as_planned(is_as_planned, in_old_words,
+                                                                                     expected):
+    shown = {"rejected": ["10.96.0.0/12, 203.0.113.0/24 from other hosts"]}
+    assert list(unshown_losses(shown, traffic("", "b"), is_as_planned, in_old_words)) == expected

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.prepare_node import PrepareOptions
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.packages import PACKAGES, package_names
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.packages import PACKAGES, package_names
 
 
 @pytest.mark.parametrize("release", PACKAGES)

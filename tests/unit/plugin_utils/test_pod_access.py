@@ -13,22 +13,22 @@ import pytest
 from ansible.errors import AnsibleActionFail
 from ansible_collections.metal.nodenet.plugins.module_utils import runtime_files
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.api_client import ApiError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.time_limit import TimeLimit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access import pods as pods_module
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.model import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.access import wants_pod
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.time_limit import TimeLimit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access import pods as pods_module
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.model import (
     Output,
     PodError,
     Refusal,
     Settings,
     Target,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.pods import Pods
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.variables import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.pods import Pods
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.variables import (
     api_of,
     of_other_hosts,
     settings_of,
     target_of,
-    wants_pod,
 )
 
 

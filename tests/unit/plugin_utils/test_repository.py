@@ -5,10 +5,15 @@
 
 from __future__ import annotations
 
+import json
+
 import pytest
 import yaml
-from ansible_collections.metal.nodenet.plugins.plugin_utils.repository import RepositoryError, find_additions
-from support.ci_jobs import FILES
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.repository import (
+    RepositoryError,
+    find_additions,
+)
+from support.ci_jobs import FILES, PREVIEW_FILES
 from support.user_repository import TOP, write_files
 
 ARCHIVE = f"metal-nodenet-{yaml.safe_load((TOP / 'galaxy.yml').read_text())['version']}.tar.gz"
@@ -47,6 +52,10 @@ def test_the_plan_gets_the_inventory_of_an_existing_scenario(top, ci):
     ("requirements.yml", "collections: [community.general]", f"{{name: {ARCHIVE}, type: file}}"),
     ("requirements.yml", "- src: a.role", f"{{name: {ARCHIVE}, type: file}}"),
     ("requirements.yml", "collections: [{name: metal.nodenet, version: 0.3.0}]", ""),
+    ("requirements.yml", "collections: [{name: 'https://git.example/net/rules.git', type: git, version: main}]", ""),
+    ("requirements.yml", "collections: ['git+https://git.example/net/rules.git,main']", ""),
+    ("requirements.yml", "collections: [{name: 'git@git.example:metal/nodenet.git'}]", ""),
+    ("requirements.yml", "collections: [gitops.tools]", f"{{name: {ARCHIVE}, type: file}}"),
     (".gitlab-ci.yml", "# .gitlab/nodenet.yml\nlint: {script: !reference [.a, b]}", "{local: .gitlab/nodenet.yml}"),
     (".gitlab-ci.yml", "", "{local: .gitlab/nodenet.yml}"),
     (".gitlab-ci.yml", "spec: {}\n---\ninclude: /.gitlab/nodenet.yml", "")])
@@ -57,6 +66,70 @@ def test_a_shared_file_is_kept_and_the_missing_line_is_shown(top, name, content,
     assert (top / name).read_text() == content
     assert additions.kept == [name]
     assert [text[text.index("{"):] for text in additions.to_do] == ([advice] if advice else [])
+
+
+@pytest.mark.parametrize(("path", "notes"), [("metal/nodenet.git", 0), ("net/nodenet", 0), ("net/rules.git", 1)])
+def test_a_git_repository_with_another_name_gets_a_note(top, path, notes):
+    write_files(top, {"requirements.yml": {"collections": [{"name": f"https://git.example/{path}", "type": "git"}]}})
+    assert len(find_additions(top, "github").notes) == notes
+
+
+ON_MERGE_REQUEST = {"if": '$CI_PIPELINE_SOURCE == "merge_request_event"'}
+
+
+@pytest.mark.parametrize(("project", "has_merge_request_pipelines"), [
+    (None, False), ({"lint": {"script": "echo $CI_MERGE_REQUEST_IID"}}, False),
+    ({"lint": {"except": ["merge_requests"]}}, False),
+    ({"workflow": {"rules": [{**ON_MERGE_REQUEST, "when": "never"}, {"when": "always"}]}}, False),
+    ({"lint": {"rules": [{"if": "$CI_MERGE_REQUEST_IID == null"}]}}, False),
+    ({"include": ".gitlab-ci.yml"}, False),
+    ({"workflow": {"rules": [ON_MERGE_REQUEST]}}, True), ({"lint": {"rules": [{"if": "$CI_MERGE_REQUEST_IID"}]}}, True),
+    ({"workflow": {"rules": [{"if": "$CI_COMMIT_BRANCH && $CI_OPEN_MERGE_REQUESTS", "when": "never"}]}}, True),
+    ({"lint": {"only": {"refs": ["merge_requests"]}}}, True), ({"include": [{"local": "/ci/**.yml"}]}, True),
+    ({"include": {"template": "Workflows/MergeRequest-Pipelines.gitlab-ci.yml"}}, True)], ids=str)
+def test_gitlabs_job_starts_no_second_pipeline(top, project, has_merge_request_pipelines):
+    write_files(top, {"ci/jobs/lint.yml": {"lint": {"rules": [ON_MERGE_REQUEST]}}})
+    if project:
+        write_files(top, {".gitlab-ci.yml": project})
+    document = yaml.safe_load(find_additions(top, "gitlab").files[FILES["gitlab"]])
+    assert "workflow" not in document
+    assert document["nodenet-molecule"]["rules"] == (
+        [ON_MERGE_REQUEST, {"if": "$CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH"}] if has_merge_request_pipelines
+        else [{"if": "$CI_COMMIT_BRANCH"}])
+
+
+def test_included_files_that_cannot_be_read_are_named(top):
+    write_files(top, {".gitlab-ci.yml": {"include": [FILES["gitlab"], {"project": "a/b", "file": "jobs.yml"}]}})
+    [advice] = find_additions(top, "gitlab").to_do
+    assert "If they start merge request pipelines" in advice
+
+
+def test_the_plan_shares_no_runner_and_no_file_with_a_pull_request(top):
+    github, gitlab = (yaml.safe_load(find_additions(top, ci).files[name]) for ci, name in FILES.items())
+    plan = github["jobs"]["plan"]
+    assert plan["runs-on"] == {"group": "nodenet-cluster"}
+    assert plan["if"] == ("github.event_name != 'pull_request' && "
+                          "github.ref == format('refs/heads/{0}', github.event.repository.default_branch)")
+    plan = gitlab["nodenet-plan"]
+    assert plan["rules"] == [{"if": '$CI_COMMIT_BRANCH == $CI_DEFAULT_BRANCH && $CI_COMMIT_REF_PROTECTED == "true"'}]
+    assert (plan["needs"], plan["cache"]) == ([{"job": "nodenet-molecule", "artifacts": False}], [])
+
+
+@pytest.mark.parametrize("ci", FILES)
+def test_the_preview_is_added_beside_edited_jobs_and_gets_no_secret(top, ci):
+    find_additions(top, ci).write()
+    write_files(top, {FILES[ci]: "name: mine", "manifests/web.yml": ""})
+    additions = find_additions(top, ci, {"nodenet_proposed": ["manifests"], "nodenet_saves": ["nodes.tar.gz"]})
+    assert list(additions.files) == [PREVIEW_FILES[ci]]
+    text = additions.files[PREVIEW_FILES[ci]]
+    assert "secrets." not in text and "nodenet-cluster" not in text
+    document = yaml.safe_load(text)
+    job = document["jobs"]["preview"]["steps"][2]["env"] if ci == "github" else document["nodenet-preview"]["variables"]
+    assert json.loads(job["NODENET_VARIABLES"]) == {
+        "nodenet_proposed": ["manifests"], "nodenet_saves": "nodes.tar.gz", "nodenet_refuse": ["dropped", "rejected"],
+        "nodenet_cluster_file": ["nodes.tar.gz"], "nodenet_cluster_api": None, "nodenet_cluster_objects": None}
+    assert additions.to_do[0].startswith("The preview needs nodes.tar.gz")
+    assert (PREVIEW_FILES[ci] in additions.to_do[-1]) == (ci == "gitlab")
 
 
 def test_a_missing_archive_is_named(top):

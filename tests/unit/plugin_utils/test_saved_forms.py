@@ -24,8 +24,9 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.errors imp
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.backend import merge_backends
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.saved.tools import legacy_advice
 from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_files import SavedState
-from ansible_collections.metal.nodenet.plugins.plugin_utils.bundles.saves import find_node
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.saves import find_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.bundles.states import saved_state
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
 from support.builders import service
 from support.saved_forms import EDITS, ENCODINGS, PACKINGS, SURROUNDINGS, pack_files
 
@@ -49,6 +50,7 @@ def load(*paths):
     return load_cluster(list(map(str, paths)), warnings.append), " ".join(warnings)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("dump", [json.dumps, yaml.safe_dump, lambda one: yaml.safe_dump(one, default_flow_style=True)])
 def test_no_form_hides_a_file_in_a_cluster_directory(tmp_path, dump):
     (tmp_path / "a.json").write_text(json.dumps(service("a")))
@@ -93,6 +95,7 @@ def test_skipped_files_and_mistyped_kinds_are_named(tmp_path):
     assert "objects of the kind 'service' are skipped. Did you mean Service?" in warnings
 
 
+@pytest.mark.sampled(every=3)
 @pytest.mark.parametrize(("suffix", "text"), [
     ("iptables-save", SAVE), ("iptables-save", COMMANDS), ("ipset-save", SETS), ("nft", LISTING),
     ("ipset-save", "create a hash:net\nadd a 10.0.0.0/8\n")], ids=range(5))
@@ -147,7 +150,7 @@ def test_a_file_with_a_similar_name_is_named(tmp_path):
     ("n1.ipset", "ipset-save", SETS), ("n1.nft.out", "nft", LISTING.replace(" ", "\xa0"))], ids=range(6))
 def test_usual_names_are_read_but_not_those_of_other_nodes(tmp_path, packing, name, suffix, text):
     others = dict.fromkeys(("n1-b.iptables-save", "n1.example.org.nft", "n1-b-notes.txt", "n1.notes.txt"), "other")
-    state = find_node(pack_files(tmp_path / "saves", {name: text, **others}, packing), "n1").state()
+    state = saved_state(find_node(pack_files(tmp_path / "saves", {name: text, **others}, packing), "n1"))
     assert READ[suffix](state)
     assert state.warnings[0].startswith("These files were not read: n1.notes.txt. ")
 

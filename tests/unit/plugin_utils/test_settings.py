@@ -13,7 +13,7 @@ from ansible.utils.display import Display
 from ansible_collections.metal.nodenet.plugins.module_utils.agent.last_applied import MODULE_ORDER
 from ansible_collections.metal.nodenet.plugins.module_utils.commands.arguments import ARGUMENTS
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.modules import Demands, add_demands
-from ansible_collections.metal.nodenet.plugins.plugin_utils.settings import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import (
     Variables,
     audit_options,
     snapshot_options,

@@ -12,7 +12,8 @@ from ansible.parsing.dataloader import DataLoader
 from ansible.playbook.block import Block
 from ansible.playbook.play import Play
 from ansible.playbook.task import Task
-from ansible_collections.metal.nodenet.plugins.plugin_utils.selection.tags import COLLECTION, TagOptions, reached_tasks
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.files import COLLECTION
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.tags import TagOptions, reached_tasks
 
 EVERYTHING = TagOptions(frozenset({"all"}), frozenset())
 

@@ -18,13 +18,19 @@ from ansible_collections.metal.nodenet.plugins.module_utils.cluster.workloads im
     ContainerPort,
     Workloads,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_objects
-from ansible_collections.metal.nodenet.plugins.plugin_utils.explain.pods import pod_named
-from ansible_collections.metal.nodenet.plugins.plugin_utils.pod_access.manifests import Manifests
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import reduce_workload
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.findings import cluster_report
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.objects import ClusterWorkloads, read_marker
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.store import store_workloads, workloads_of_node
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_objects
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import reduce_workload
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.pods import pod_named
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.manifests import Manifests
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.findings import cluster_report
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.objects import (
+    ClusterWorkloads,
+    read_marker,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.workloads.store import (
+    store_workloads,
+    workloads_of_node,
+)
 from support.builders import endpoint, endpoint_slice, kubernetes_node, service
 from support.workloads import SECRET, now, pod
 

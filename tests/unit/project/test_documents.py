@@ -14,11 +14,12 @@ import yaml
 from ansible_collections.metal.nodenet.plugins.doc_fragments.netfilter import ModuleDocFragment
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.listing import RESOURCES
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.states import RunOptions
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.workloads.fields import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.workload_fields import (
     ROUTING_RESOURCES,
     WORKLOAD_RESOURCES,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unknown_variables import PLAYBOOK_VARIABLES
 from support.builders import render
 
 _TOP = Path(__file__).parents[3]
@@ -30,12 +31,15 @@ _link = re.compile(r"\[[^\]]*\]\(([^)\s]+)\)").findall
 _code = re.compile(r"`([^`\n]+)`").findall
 #: Top-level directories. A word that starts with one of them is a path.
 _FOLDERS = ("changelogs/", "docs/", "meta/", "molecule/", "playbooks/", "plugins/", "roles/", "tests/", ".ci/")
+_CHANGELOG_AREAS = ("Change windows", "Diagnosis", "Follow", "General", "Input", "Modules", "Molecule", "Roles")
+_ABOUT_CODE = ("architecture.md", "design-notes.md", "maintaining.md", "CONTRIBUTING.md")
 #: Paths in documents about the code can be relative to one of these directories.
 _INSIDE = ("", "plugins/", "plugins/module_utils/")
 _path = re.compile(r"[\w.-]+(?:/[\w.-]+)*/?").fullmatch
 _test = re.compile(r"test_\w+").fullmatch
 _name = re.compile(r"metal\.nodenet\.([a-z_]+)").findall
 _target = re.compile(r"\bmake ([a-z]+)\b").findall
+_id = re.compile(r'<a id="([\w-]+)">').findall
 _heading = re.compile(r"^#+ (.+)$", re.MULTILINE).findall
 
 
@@ -58,7 +62,7 @@ def test_link_targets_exist(document: Path) -> None:
         target = (document.parent / file).resolve() if file else document
         assert target.exists(), link
         if anchor:
-            assert anchor in {_anchor(heading) for heading in _heading(_text(target))}, link
+            assert anchor in {*map(_anchor, _heading(_text(target))), *_id(_text(target))}, link
 
 
 def _anchor(heading: str) -> str:
@@ -74,8 +78,7 @@ def test_paths_exist(document: Path) -> None:
 def _paths(document: Path) -> Iterator[str]:
     for word in _code(_text(document)):
         file = word.partition("::")[0]
-        about_code = document.name in ("architecture.md", "maintaining.md", "CONTRIBUTING.md") and re.search(
-            r"/.*\.py$", file)
+        about_code = document.name in _ABOUT_CODE and re.search(r"/.*\.py$", file)
         if _path(file.replace("*", "x")) and (file.startswith(_FOLDERS) or about_code):
             yield file
 
@@ -104,7 +107,7 @@ def test_messages_in_the_manual_exist() -> None:
     # Join Python texts that continue on the next line, then ignore line breaks.
     code = " ".join(re.sub(r'"\s*\n\s*f?"', "", _text(path)) for path in sources)
     code = re.sub(r"\s+", " ", code)
-    rows = re.findall(r"^\| (.*?) \|", _text(_TOP / "docs/findings.md").partition("## Messages")[2], re.MULTILINE)
+    rows = re.findall(r"^\| (.*?) \|", _text(_TOP / "docs/failures.md").partition("## Messages")[2], re.MULTILINE)
     messages = [message for row in rows for message in _code(row)]
     assert messages
     for message in messages:
@@ -113,12 +116,50 @@ def test_messages_in_the_manual_exist() -> None:
             assert part.strip(" :,") in code, message
 
 
+def _linked_pages(name: str) -> set[Path]:
+    return {(_TOP / "docs" / link.partition("#")[0]).resolve() for link in _link(_text(_TOP / "docs" / name))}
+
+
 def test_every_page_is_in_an_index() -> None:
-    docs = _TOP / "docs"
-    listed = {(index.parent / link.partition("#")[0]).resolve() for index in (docs / "README.md", _TOP / "README.md")
-              for link in _link(_text(index))}
-    missing = set(docs.rglob("*.md")) - listed - {docs / "README.md"}
-    assert not missing, missing
+    listed = _linked_pages("README.md") | _linked_pages("reference.md") | _linked_pages("upgrades.md")
+    assert set((_TOP / "docs").rglob("*.md")) - listed == {_TOP / "docs/README.md"}
+
+
+def test_the_contents_and_the_site_have_the_same_parts() -> None:
+    _contents, *parts = yaml.safe_load(_text(_TOP / "mkdocs.yml"))["nav"]
+    _introduction, *sections = _text(_TOP / "docs/README.md").split("\n## ")
+    for part, section in zip(parts, sections, strict=True):
+        [(title, entries)] = part.items()
+        assert section.startswith(f"{title}\n")
+        pages = [page for entry in entries for page in entry.values() if isinstance(page, str)]
+        in_docs = [page for page in pages if (_TOP / "docs" / page).exists()]
+        assert [link for link in _link(section) if link in in_docs] == in_docs
+
+
+def test_each_variable_of_the_playbooks_has_a_row() -> None:
+    in_tables = {anchor.partition("-")[2] for anchor in _id(_text(_TOP / "docs/playbooks.md"))}
+    assert {name for name in in_tables if name.startswith("nodenet_")} == PLAYBOOK_VARIABLES
+
+
+def test_the_layout_of_the_architecture_has_all_packages() -> None:
+    layout = _text(_TOP / "docs/architecture.md").partition("## Layout")[2].split("```")[1]
+    packages = {path.parent.name for path in _TOP.glob("plugins/*_utils/*/**/__init__.py")}
+    listed = {name for line in layout.splitlines() if line.startswith(" ")
+              for name in re.findall(r"(\w+)/", re.match(r"(?: +\w+/)*", line)[0])}
+    assert listed - {"action_plugins", "callback_plugins", "library"} == packages
+
+
+def test_the_installation_is_that_of_the_readme() -> None:
+    assert _text(_TOP / "docs/install.md").partition("```sh\n")[2].partition("```")[0] in _text(_TOP / "README.md")
+
+
+def test_each_entry_of_the_changelog_begins_with_its_area() -> None:
+    releases = yaml.safe_load(_text(_TOP / "changelogs/changelog.yaml"))["releases"].values()
+    fragments = [yaml.safe_load(_text(path)) for path in _TOP.glob("changelogs/fragments/*.yml")]
+    entries = [entry for changes in (*fragments, *(release["changes"] for release in releases))
+               for section in changes.values() if isinstance(section, list) for entry in section]
+    start = re.compile(rf"({'|'.join(_CHANGELOG_AREAS)})( \(.*?\))? - ")
+    assert [entry for entry in entries if not start.match(entry)] == [], f"begin each with one of {_CHANGELOG_AREAS}"
 
 
 def test_the_security_page_lists_the_rights_for_reading_the_api() -> None:

@@ -1,16 +1,20 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Imports in ``plugins/module_utils`` point down only. docs/architecture.md explains the layers."""
+"""Imports point down only, on nodes and on the controller. docs/architecture.md explains the layers."""
 
 from __future__ import annotations
 
 import ast
-from collections.abc import Iterator
+from functools import cache
+from graphlib import TopologicalSorter
 from importlib.util import resolve_name
 from pathlib import Path
 
-_UTILS = Path(__file__).parents[3] / "plugins/module_utils"
+import pytest
+
+_PLUGINS = Path(__file__).parents[3] / "plugins"
+_UTILS, _CONTROLLER = _PLUGINS / "module_utils", _PLUGINS / "plugin_utils"
 _PACKAGE = "ansible_collections.metal.nodenet.plugins."
 _INSIDE = _PACKAGE + "module_utils."
 
@@ -27,20 +31,31 @@ _LAYERS = (
     ("state_dir", "trace"),
     ("stored", "node_state"),
     ("netfilter",),
-    ("finding", "messages", "memo", "option_table", "files", "_zip_import", "packed_code"),
+    ("finding", "messages", "memo", "option_table", "files", "_zip_import", "packed_code", "text_enum"),
 )
 #: The only import that points up: the table of Felix's options names the fields that snapshots keep.
 _EXCEPTION = ("kept_fields", _INSIDE + "felix.options.PARAMETERS")
 
 
-def _imports(path: Path) -> Iterator[str]:
+@cache
+def _imports(path: Path) -> list[str]:
+    names = []
     for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
         if isinstance(node, ast.Import):
-            yield from (alias.name for alias in node.names)
+            names += [alias.name for alias in node.names]
         elif isinstance(node, ast.ImportFrom):
-            package = _PACKAGE + ".".join(path.parent.relative_to(_UTILS.parent).parts)
+            package = _PACKAGE + ".".join(path.parent.relative_to(_PLUGINS).parts)
             module = resolve_name("." * node.level + (node.module or ""), package)
-            yield from (f"{module}.{alias.name}" for alias in node.names)
+            names += [f"{module}.{alias.name}" for alias in node.names]
+    return names
+
+
+@cache
+def _imported_files(path: Path) -> set[Path]:
+    stems = [_PLUGINS.joinpath(*name.removeprefix(_PACKAGE).split(".")) for name in _imports(path)
+             if name.startswith(_PACKAGE)]
+    return {file for stem in stems for file in (stem.with_suffix(".py"), stem.parent.with_suffix(".py"))
+            if file.is_file()}
 
 
 def test_imports_point_down() -> None:
@@ -52,6 +67,37 @@ def test_imports_point_down() -> None:
             if imported.startswith(_INSIDE) and (path.stem, imported) != _EXCEPTION:
                 other = imported.removeprefix(_INSIDE).split(".")[0]
                 assert other == name or level[other] > level[name], f"{path} imports {imported}"
+
+
+def _reachable(folder: Path) -> dict[Path, set[Path]]:
+    """Return the files that each file imports, for those of a folder and for all that they reach."""
+    graph, waiting = {}, set(folder.rglob("*.py"))
+    while waiting:
+        path = waiting.pop()
+        graph[path] = _imported_files(path)
+        waiting |= graph[path] - graph.keys()
+    return graph
+
+
+def test_the_controller_has_three_layers() -> None:
+    assert {path.relative_to(_CONTROLLER).parts[0] for path in _CONTROLLER.rglob("*.py")} == {
+        "__init__.py", "common", "change", "diagnose"}
+
+
+@pytest.mark.parametrize(("layer", "forbidden"), [
+    ("common", {"change", "diagnose", "diagnosis", "audit", "probes"}),
+    ("change", {"diagnose", "diagnosis", "audit", "probes"}), ("diagnose", {"change"})])
+def test_a_layer_of_the_controller_reaches_no_other_but_common(layer: str, forbidden: set[str]) -> None:
+    for path, imported in _reachable(_CONTROLLER / layer).items():
+        for other in imported:
+            assert other.relative_to(_PLUGINS).parts[1] not in forbidden, f"{path} imports {other}"
+
+
+@pytest.mark.parametrize("folder", [_CONTROLLER, _UTILS / "diagnosis"], ids=lambda folder: folder.name)
+def test_no_files_import_each_other_in_a_cycle(folder: Path) -> None:
+    """Imports below ``TYPE_CHECKING`` and in functions count, too."""
+    graph = {path: imported for path, imported in _reachable(folder).items() if path.is_relative_to(folder)}
+    assert set(TopologicalSorter(graph).static_order()) >= graph.keys()
 
 
 def test_nodes_import_nothing_from_the_controller() -> None:

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Whole connections on a node with routes. tests/integration/test_trace_faults.py asks the kernel about the same."""
+"""Whole connections on a node with routes. The integration test test_trace_faults.py asks the kernel about the same."""
 
 from __future__ import annotations
 

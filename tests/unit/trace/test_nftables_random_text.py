@@ -30,7 +30,7 @@ SETS = {"blocked": NftSet(SET, (), {f"192.0.2.{n}": "" for n in range(12)}),
         "forwarded": NftSet(MAP, (), {"80": ": 10.244.1.5 . 80", "81": ": drop", "*": ""})}
 
 
-@pytest.mark.sampled(every=10)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(10))
 def test_damaged_rules(seed):
     chance = random.Random(seed)

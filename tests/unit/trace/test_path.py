@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """The path of packets through hooks, tables and chains, and what targets do with them.
 
-``tests/integration/test_trace_kernel.py`` compares the path with that of the kernel.
+``tests/integration/diagnose/test_trace_kernel.py`` compares the path with that of the kernel.
 """
 
 from __future__ import annotations

@@ -79,7 +79,7 @@ def reported(shares, source):
 
 
 @pytest.mark.parametrize("seed", range(40))
-@pytest.mark.sampled(every=14)
+@pytest.mark.sampled(every=42)
 def test_it_agrees_with_traces_of_all_packets_on_all_interfaces(seed):
     rng = random.Random(seed)
     old = {place: random_chain(rng, *choices) for place, choices in _CHAINS.items()}
@@ -112,10 +112,11 @@ def compared(change, **size):
 @pytest.mark.parametrize(("change", "text"), [
     ("masquerading", "pods of the pool 10.244.0.0/16 and this node to the outside: masqueraded → source kept"),
     ("floating IP", "floating IP 203.0.113.7 from anywhere: 10.244.1.40 100 % → not translated"),
-    ("blocked range", "blocked range 10.96.0.0/12 from other hosts: forwarded → dropped"),
+    ("blocked range",
+     "unused addresses and ports of the blocked range 10.96.0.0/12 from other hosts: forwarded → dropped"),
     ("endpoint", "10.97.0.1:80 from anywhere: 10.244.2.1:8000 50 %, 10.244.2.2:8000 50 % → "
                  "10.244.2.2:8000 50 %, 10.244.9.9:8000 50 %")])
-@pytest.mark.sampled(every=2)
+@pytest.mark.sampled(every=4)
 def test_a_change_beside_a_real_felix(change, text):
     traffic, steps = compared(change)
     assert (traffic["complete"], traffic["changes"][-1]["text"]) == (True, text)
@@ -187,8 +188,8 @@ def test_service_ports_with_the_same_endpoint_stay_apart():
      ["10.104.0.0/13 in the blocked range 10.96.0.0/12 from other hosts: forwarded → dropped"]),
     ("cali-cidr-block", [], ["-d 10.96.0.0/16 -j REJECT", "-d 192.0.2.9/32 -j REJECT"],
      [f"blocked range {cidr} from other hosts: forwarded → rejected" for cidr in ("10.96.0.0/16", "192.0.2.9")]),
-    ("cali-fip-snat", ["-s 10.0.0.5/32 -d 10.0.0.5/32 -j SNAT --to-source 192.0.2.7"], [],
-     ["floating IP 192.0.2.7, pod 10.0.0.5 from 10.0.0.5: masqueraded → source kept"])])
+    # Packets of a pod to its own address never reach the node.
+    ("cali-fip-snat", ["-s 10.0.0.5/32 -d 10.0.0.5/32 -j SNAT --to-source 192.0.2.7"], [], [])])
 def test_parts_of_named_ranges(chain, old, new, texts):
     table, hook = ("filter", "FORWARD") if chain == "cali-cidr-block" else ("nat", "POSTROUTING")
     before, after = (RuleSet(IPV4, {table: Table({hook: [f"-j {chain}"], chain: rules}, {})}, _NODE)

@@ -17,9 +17,9 @@ All functions need the lock, except ``roll_back_unattended``, which takes it.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from typing import TypeVar
+from typing import NamedTuple, TypeVar
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
@@ -28,14 +28,15 @@ from ...node_state.from_kernel import KernelState
 from ...state_dir import APPLIED, StateDir
 from ...stored.format import NewerFormatError, StateError
 from .. import last_applied
+from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
 from ..last_applied import Configuration
 from ..lock import Purpose, declare, locked
 from . import guard, history, timer
 from .blockers import Blockers
 from .confirm import finish_confirmation, remove_guard_files
 from .guard import ArmedGuard
-from .snapshot import read_snapshot, take_snapshot, write_snapshot
-from .steps import Step, carry_out, plan_steps
+from .snapshot import Snapshot, read_snapshot, take_snapshot, write_snapshot
+from .steps import Step, carry_out, describe_steps, plan_steps
 
 Log = Callable[[str], None]
 _Result = TypeVar("_Result")
@@ -50,6 +51,21 @@ _RETRY_SECONDS = 5.0
 _WAIT_FOR_LOCK = 600.0
 #: Seconds between two checks of a waiting process whether its guard is still armed.
 _CHECK_SECONDS = 0.5
+
+
+class RollbackPlan(NamedTuple):
+    """What undoes a run."""
+
+    steps: Sequence[Step]
+    #: The records of entries to restore, by module.
+    records: Mapping[str, Record]
+    #: The last-applied configurations to restore. Those of a run that is not confirmed are only pending.
+    configurations: Sequence[Configuration] = ()
+
+    def describe(self) -> list[str]:
+        """Return the texts with which a result lists what is restored. Records are named if they are all of it."""
+        restored = [*describe_steps(self.steps), *_describe_configurations(self.configurations)]
+        return restored or [f"entries of {module}" for module in self.records]
 
 
 def arm(state_dir: StateDir, run_id: str, timeout: int, agent: str, controller: str, lock_timeout: int) -> ArmedGuard:
@@ -88,8 +104,8 @@ def again_after_hang(action: Callable[[], _Result], log: Log) -> _Result:
     return action()
 
 
-def plan_rollback(state_dir: StateDir, lock_timeout: int, rebooted: bool = False) -> list[Step]:
-    """Return the steps that undo the run that is armed. There are none if no module has written.
+def plan_rollback(state_dir: StateDir, lock_timeout: int, rebooted: bool = False) -> RollbackPlan:
+    """Return what undoes the run that is armed. It has no steps if no module has written.
 
     ``rebooted``: see ``plan_steps``. Raises ``NetfilterError``.
     """
@@ -98,14 +114,29 @@ def plan_rollback(state_dir: StateDir, lock_timeout: int, rebooted: bool = False
     if snapshot is None:
         raise StateError(f"{state_dir.file(*guard.SNAPSHOT)} is missing, so the old state is unknown")
     modules = guard.read_modules(state_dir, guard.WRITTEN) if state_dir.exists(*guard.WRITTEN) else []
-    return plan_steps(snapshot, modules, KernelState(lock_timeout), rebooted) if modules or rebooted else []
+    steps = plan_steps(snapshot, modules, KernelState(lock_timeout), rebooted) if modules or rebooted else []
+    # A run can replace a record without a write.
+    return RollbackPlan(steps, _changed_records(snapshot, [*modules, *snapshot.records]))
+
+
+def _changed_records(snapshot: Snapshot, modules: Sequence[str]) -> dict[str, Record]:
+    """Return the records that these modules have in the snapshot, if they have others now."""
+    records = {module: snapshot.records.get(module, {}) for module in ENTRY_MODULES if module in modules}
+    return {module: record for module, record in records.items() if record != read_record(module)}
+
+
+def _restore(plan: RollbackPlan, log: Log) -> list[str]:
+    """Restore rules and records. See ``carry_out``."""
+    restored = carry_out(plan.steps, log)
+    write_records(plan.records)
+    return restored
 
 
 def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, lock_timeout: int = LOCK_TIMEOUT,
               rebooted: bool = False) -> None:
     """Undo the run that is armed. Raises ``NetfilterError`` if that fails. The guard stays armed then."""
     log(f"rolling back run {armed.run_id}: {reason}")
-    restored = again_after_hang(lambda: carry_out(plan_rollback(state_dir, lock_timeout, rebooted), log), log)
+    restored = again_after_hang(lambda: _restore(plan_rollback(state_dir, lock_timeout, rebooted), log), log)
     for action in (partial(history.add, state_dir, history.Run(armed.run_id, armed.since, guard.ROLLED_BACK)),
                    partial(guard.write_outcome, state_dir, armed.run_id, guard.ROLLED_BACK, reason),
                    partial(state_dir.remove, *guard.ARMED),
@@ -119,8 +150,8 @@ def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, loc
     log(f"run {armed.run_id} is rolled back; restored: {', '.join(restored) or 'nothing, because nothing had changed'}")
 
 
-def plan_previous(state_dir: StateDir, lock_timeout: int) -> tuple[list[Step], list[Configuration]]:
-    """Return what undoes the last confirmed run: steps, and the last-applied configurations to restore.
+def plan_previous(state_dir: StateDir, lock_timeout: int) -> RollbackPlan:
+    """Return what undoes the last confirmed run.
 
     Raises ``NetfilterError``, also if no run that changed the node was confirmed.
     """
@@ -131,17 +162,18 @@ def plan_previous(state_dir: StateDir, lock_timeout: int) -> tuple[list[Step], l
     modules = guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN)
     configurations = [previous.applied.get(module, Configuration(module, None)) for module in modules
                       if last_applied.read(state_dir, APPLIED, module) != previous.applied.get(module)]
-    return plan_steps(previous, modules, KernelState(lock_timeout)), configurations
+    return RollbackPlan(plan_steps(previous, modules, KernelState(lock_timeout)), _changed_records(previous, modules),
+                        configurations)
 
 
 def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_TIMEOUT) -> None:
     """Undo the last confirmed run. Raises ``NetfilterError`` if that fails. ``finish`` does the rest then."""
-    steps, configurations = plan_previous(state_dir, lock_timeout)
+    plan = plan_previous(state_dir, lock_timeout)
     state_dir.write_json({"since": time.time()}, *guard.ROLLING_BACK)
-    restored = carry_out(steps, log)
-    for configuration in configurations:
+    restored = _restore(plan, log)
+    for configuration in plan.configurations:
         last_applied.store(state_dir, configuration)
-    restored += describe_configurations(configurations)
+    restored += _describe_configurations(plan.configurations)
     for path in guard.ROLLING_BACK_FILES:
         state_dir.remove(*path)
     try:
@@ -151,7 +183,7 @@ def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_T
     log(f"the last confirmed run is rolled back; restored: {', '.join(restored) or 'nothing'}")
 
 
-def describe_configurations(configurations: Sequence[Configuration]) -> list[str]:
+def _describe_configurations(configurations: Sequence[Configuration]) -> list[str]:
     """Return the texts with which a result lists restored configurations."""
     return [f"last-applied configuration of {one.module}" for one in configurations]
 

@@ -17,6 +17,7 @@ from ...state_dir import StateDir
 from ...stored.format import StateError
 from ...stored.formats import LAST_APPLIED
 from .. import last_applied
+from ..entry_records import ENTRY_MODULES, Record, read_record
 from ..last_applied import Configuration
 from .owned import TABLES, OwnedState
 from .parts import read_parts
@@ -41,6 +42,8 @@ class Snapshot(NamedTuple):
     tables: Mapping[str, str | None] = {}
     #: The same for what the modules own of the tables ``calico``. Empty if that is unknown.
     parts: Mapping[str, str | None] = {}
+    #: The records of the entries by module. Empty if they are unknown.
+    records: Mapping[str, Record] = {}
 
 
 def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
@@ -54,7 +57,7 @@ def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
         families[family] = FamilySnapshot({one.tool.backend: owned.select(one.dump.tables) for one in current},
                                           node.sets(sorted(owned.sets), needed=False))
     return Snapshot(families, {one.module: one for one in last_applied.read_all(state_dir)}, read_tables(node),
-                    read_parts(node))
+                    read_parts(node), {module: read_record(module) for module in ENTRY_MODULES})
 
 
 def find_all_tools(node: NodeState) -> dict[str, IptablesTools]:
@@ -86,7 +89,7 @@ def write_snapshot(state_dir: StateDir, snapshot: Snapshot, path: tuple[str, str
     } for family, content in snapshot.families.items()}
     applied = {module: LAST_APPLIED.stamp(one.to_json()) for module, one in snapshot.applied.items()}
     state_dir.write_json({"families": families, "applied": applied, "nftables": dict(snapshot.tables),
-                          "calico": dict(snapshot.parts)}, *path)
+                          "calico": dict(snapshot.parts), "records": dict(snapshot.records)}, *path)
 
 
 def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None:
@@ -103,7 +106,8 @@ def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None
         ) for family, content in found["families"].items()}
         return Snapshot(families, {module: Configuration.from_json(LAST_APPLIED.read(content, file), file, module)
                                    for module, content in found["applied"].items()},
-                        dict(found["nftables"]), dict(found["calico"]))
+                        dict(found["nftables"]), dict(found["calico"]),
+                        {module: dict(record) for module, record in found["records"].items()})
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         raise StateError(f"{file} is damaged: {error!r}") from None
 

@@ -16,6 +16,7 @@ from ...netfilter.errors import BackendError, FlowError, NetfilterError
 from ...netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools
 from ...netfilter.kernel.conntrack import FlowSelector
 from ...netfilter.kernel.ipset import Ipset
+from ...netfilter.kernel.repetition import renew_limit
 from ...netfilter.model import IPV4, DesiredState, DesiredTable, Tables
 from ...netfilter.nftables.model import NftTable
 from ...netfilter.plan.diff import rule_diffs, set_diffs
@@ -86,6 +87,7 @@ def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState, re
     What other modules own stays as it is, because kube-proxy or Felix may manage it. ``rebooted``: the node may have
     lost all rules. Then also restore what another module owns, if nothing of it exists. Raises ``NetfilterError``.
     """
+    renew_limit()
     tools = find_all_tools(node)
     if IPV4 in snapshot.families and snapshot.families[IPV4].tables:
         # This fails if the node has lost its iptables since the snapshot.
@@ -208,6 +210,7 @@ def carry_out(steps: Sequence[Step], log: Callable[[str], None]) -> list[str]:
             failures.append(f"{step.label}: the new rules stay until the old ones are restored")
             continue
         notes: list[str] = []
+        renew_limit()
         try:
             restored += step.carry_out(notes)
         except NetfilterError as error:

@@ -39,7 +39,7 @@ class TableStep(NamedTuple):
     needs: Collection[str] = ()
 
     def __bool__(self) -> bool:
-        return bool(self.plan)
+        return bool(self.plan or self.tool.unused_chains(self.plan))
 
     @property
     def label(self) -> str:

@@ -16,6 +16,7 @@ from ...cluster.api_client import ApiClient
 from ...cluster.watch import Watcher, WatchOptions
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
+from ...netfilter.kernel.repetition import renew_limit
 from ...runtime_files import FOLLOW_STATUS, read_runtime_file, running, write_runtime_file
 from ...state_dir import APPLIED, FOLLOW, StateDir
 from .. import last_applied
@@ -203,6 +204,7 @@ class _Follower:
     def _update(self, check: bool) -> None:
         """Update the modules whose input has changed; with ``check`` also those whose rules somebody has changed."""
         started = time.monotonic()
+        renew_limit()
         if self._store.queued:
             self._statistics.queued(self._store.queued)
         compare = self._has_other_run()

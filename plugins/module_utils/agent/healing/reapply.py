@@ -20,6 +20,7 @@ from ...runtime_files import write_runtime_file
 from ...state_dir import APPLIED, StateDir
 from ...stored.format import StateError
 from .. import last_applied
+from ..entry_records import write_records
 from ..last_applied import Configuration
 from ..modules import MODULES
 from .markers import UNFINISHED_RESTORE, find_markers
@@ -59,6 +60,9 @@ def _reapply(state_dir: StateDir, configuration: Configuration, log: Log, half_w
         log(f"{module}: NOT restored: {state_dir.file(APPLIED, module + '.json')} lacks the option {error}. Another "
             "release wrote the file. Run the module again with remember: true.")
         return False
+    if done.changed:
+        # The node has the entries of the configuration again, and not those of later tasks without ``remember``.
+        write_records({module: {}})
     counts = describe_counts(done.counts)
     log(f"{module}: " + (f"restored: {counts}" if done.changed else "nothing was missing"))
     return _update_markers(state_dir, configuration, find_markers(done), log)

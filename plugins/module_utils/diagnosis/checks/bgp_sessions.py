@@ -29,7 +29,7 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
     yield Fact(BGP_FAULTS, [Fault(node, cause.code.name, cause.evidence) for node, cause in own.items()])
     if sessions.unannounced and network.pods:
         yield sessions.unannounced.finding(network.services_at(network.local_endpoints))
-    elif faults and not any(to_peer.awaits_bgp and to_peer.endpoints for to_peer in network.peers.all):
+    elif faults and not any(to_peer.awaits_bgp and to_peer.endpoints for to_peer in view.peers.all):
         # Routes outlast their session for a while, and other sessions can carry them.
         cause = faults[0][1].cause
         yield cause._replace(code=BGP_AT_RISK, fix=cause.fix or cause.code.fix).finding()

@@ -14,7 +14,7 @@ from ...finding import WARNING, Code
 from ...trace.evaluate.connection import Exchange
 from ...trace.model.packets import Branch, Packets, Step
 from ...trace.model.rules import DNAT, MARK, SNAT
-from ..cause import WORKS, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..clients import OUTSIDE
 from ..frontends import CLUSTER_IP
@@ -39,7 +39,7 @@ def lost_address(view: NodeView, exchanges: Sequence[Exchange]) -> Cause | None:
     if not steps or None in steps:
         return None
     return Cause(CLIENT_ADDRESS_LOST, "despite externalTrafficPolicy Local, pods do not see the addresses of their "
-                 "clients: requests are masqueraded", steps[0], "because of", WORKS)
+                 "clients: requests are masqueraded", steps[0], "because of", Status.WORKS)
 
 
 def _masquerading_step(view: NodeView, exchange: Exchange) -> Step | None:

@@ -12,7 +12,7 @@ from ...kube_proxy.objects.endpoint_slices import Endpoint
 from ...kube_proxy.objects.services import ServicePort
 from ...trace.model.ranges import contains
 from ...trace.model.values import address_number
-from ..cause import WORKS, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..clients import PODS, find_clients
 from ..frontends import CLUSTER_IP
@@ -37,7 +37,7 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
     if port and port.is_cluster_dns and endpoints is not None and hop.intent.frontend_kind == CLUSTER_IP and (
             not hop.exchange.works and hop.sender is None and (cause := _outage(hop.view, port, endpoints))):
         # The judge names the rule that stops this connection.
-        yield cause._replace(outcome=WORKS)
+        yield cause._replace(outcome=Status.WORKS)
 
 
 def _outage(view: NodeView, port: ServicePort, endpoints: Sequence[Endpoint]) -> Cause | None:

@@ -18,7 +18,7 @@ from ...kube_proxy.detect.running import PROXY_ANSWERS
 from ...node_state.parts import sysctls
 from ...trace.model.ranges import single
 from ...trace.model.values import protocol_number
-from ..cause import WORKS, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..view import NodeView
 
@@ -94,7 +94,7 @@ def _causes(view: NodeView) -> Iterator[tuple[_Timeout, Cause]]:
         name, origin = timeout.path.replace("/", "."), "kube-proxy's" if configuration else "kube-proxy's default of"
         yield timeout, Cause(
             CONNTRACK_TIMEOUT, f"{name} is {value}, below {origin} {desired} seconds. {timeout.connections} to "
-            "services break if they are idle for longer", outcome=WORKS,
+            "services break if they are idle for longer", outcome=Status.WORKS,
             fix=f"Run `sysctl -w {name}={desired}`, and remove the lower value from /etc/sysctl.d. If it is intended, "
             f"set conntrack.{timeout.field} of kube-proxy to it")
 

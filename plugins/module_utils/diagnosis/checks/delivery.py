@@ -20,7 +20,7 @@ from ...trace.model.assumptions import Assumption
 from ...trace.model.packets import Branch, Observer, Packets
 from ...trace.model.ranges import ANY, Ranges, contains, intersect, single, subtract
 from ...trace.model.values import LOOPBACK
-from ..cause import NOT_DIAGNOSED, UNCERTAIN, UNKNOWN, Cause
+from ..cause import NOT_DIAGNOSED, UNCERTAIN, Cause, Status
 from ..check import Check
 from ..clients import NODE_ITSELF, OTHER_NODES, OUTSIDE, PODS, Client, find_clients, peer_nodes
 from ..drops import NO_ROUTE
@@ -235,7 +235,7 @@ def _problem(intent: Intent, sent: Packets, exchanges: Sequence[Exchange]) -> _P
     if len(failing) == len(exchanges):
         # If one of the ways is unknown or may be intended, so is the failure.
         return _problem_of(min((cause for _branch, cause in failing),
-                               key=lambda cause: (cause.outcome != UNKNOWN, cause.code.severity == BROKEN)))
+                               key=lambda cause: (cause.outcome != Status.UNKNOWN, cause.code.severity == BROKEN)))
     for branch, cause in failing:
         depends_only_on_chance = not branch.assumptions and as_sent(branch, sent).entered == sent
         if depends_only_on_chance:

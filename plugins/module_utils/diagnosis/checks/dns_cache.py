@@ -12,7 +12,7 @@ from ...node_state.parts.listeners import NODE_LISTENERS
 from ...trace.evaluate.connection import connect
 from ...trace.model.packets import Branch
 from ...trace.model.values import address_number
-from ..cause import FAILS, Cause
+from ..cause import Cause, Status
 from ..check import Check
 from ..clients import PODS, find_clients
 from ..judge import judge
@@ -52,7 +52,7 @@ def _firewall(view: NodeView, address: str) -> Cause | None:
     """Return a cause if the requests of all sampled pods fail, and not because of their policies."""
     causes = [judge(exchange, view=view) for client in find_clients(view)[PODS]
               for exchange in connect(view.rules, Branch(client.packets("udp", address_number(address), 53)), False)]
-    is_blocked = all(cause and cause.outcome == FAILS and cause.code != NETWORK_POLICY
+    is_blocked = all(cause and cause.outcome == Status.FAILS and cause.code != NETWORK_POLICY
                      and not (cause.step and engine_of(cause.step)) for cause in causes)
     return causes[0] if causes and is_blocked else None
 

@@ -16,7 +16,7 @@ from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.packets import Branch, Step
 from ...trace.model.ranges import ANY, interface_names, intersect, single, subtract, union
 from ...trace.model.values import network_ranges
-from ..cause import WORKS, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..clients import Client
 from ..frontends import CLUSTER_IP
@@ -175,8 +175,9 @@ def _cause(denial: Denial, all_pods: str = "") -> Cause:
     if all_pods:
         # Other nodes can have DNS pods, and need not have this policy.
         where = " on this node" if denial.host_interface and denial.direction == INGRESS else ""
-        return Cause(DNS_DOWN, f"{how}, so {all_pods} can resolve names{where}", outcome=WORKS, fix=fix or _FIX_FOR_ALL)
-    return Cause(DNS_DENIED, f"{how}, so some pods cannot resolve names", outcome=WORKS, fix=fix)
+        return Cause(DNS_DOWN, f"{how}, so {all_pods} can resolve names{where}", outcome=Status.WORKS,
+                     fix=fix or _FIX_FOR_ALL)
+    return Cause(DNS_DENIED, f"{how}, so some pods cannot resolve names", outcome=Status.WORKS, fix=fix)
 
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:

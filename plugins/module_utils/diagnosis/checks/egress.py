@@ -17,18 +17,28 @@ from ...cluster.workloads import Pod
 from ...finding import Finding
 from ...netfilter.kernel.routes import OVERLAYS
 from ...node_state.parts.network import NETWORK
+from ...text_enum import TextEnum
 from ...trace.evaluate.connection import Exchange, connect
 from ...trace.model.packets import Branch, Observer
 from ...trace.model.ranges import Ranges, interface_names, intersect, single, subtract
 from ...trace.model.routing import Routing
 from ...trace.model.values import address_number
-from ..cause import Cause
+from ..cause import UNCERTAIN, Cause, Status
 from ..check import Check, Hop
 from ..clients import INTERNET, Client, host_in
 from ..drops import BLOCKED
 from ..frontends import OUTSIDE_HOST
 from ..judge import judge
-from ..masquerading import MASQUERADE_MISSING, POD_ADDRESS_KEPT, POD_MASQUERADED, POD_OUTSIDE_POOLS, source_cause
+from ..masquerading import (
+    KEPT_TEXT,
+    MASQUERADE_MISSING,
+    POD_ADDRESS_KEPT,
+    POD_MASQUERADED,
+    POD_OUTSIDE_POOLS,
+    PRIVATE,
+    exempting_step,
+    masquerading_step,
+)
 from ..networks.cni import PodPool
 from ..pod_network.network import PodNetwork
 from ..policies.denial import NETWORK_POLICY
@@ -36,17 +46,25 @@ from ..summary import Fact
 from ..view import NodeView
 
 TOPIC = "egress"
-#: What a node does with the requests of its pods. ``DECIDED``: they pass, and an IPPool decides on the source.
-MASQUERADED, KEPT, DECIDED, STOPPED = "masqueraded", "kept", "decided", "stopped"
 _HTTPS = 443
 #: How many pods of a bridge or of a pool are traced at most.
 _MOST_PODS = 8
 
 
+class EgressState(TextEnum):
+    """What a node does with the requests of its pods."""
+
+    MASQUERADED = "masqueraded"
+    KEPT = "kept"
+    #: They pass, and an IPPool decides on the source.
+    DECIDED = "decided"
+    STOPPED = "stopped"
+
+
 class Egress(NamedTuple):
     """The summary of a node."""
 
-    state: str
+    state: EgressState
     #: What decides, for people.
     evidence: str = ""
     #: The chain of the deciding rule; empty if there is none.
@@ -72,7 +90,8 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
         results += _trace_bridge(view, network.subnets(bridge), bridge)
     yield from _findings([(network.pool_of(pod.address[0]), cause) for pod, cause in results if cause])
     if egress := _summary(view, network.routing, results):
-        yield Fact(TOPIC, egress)
+        # The result of a module cannot hold an enum.
+        yield Fact(TOPIC, (egress.state.value, *egress[1:]))
 
 
 def _findings(causes: Sequence[tuple[PodPool | None, Cause]]) -> Iterator[Finding]:
@@ -92,17 +111,18 @@ def _findings(causes: Sequence[tuple[PodPool | None, Cause]]) -> Iterator[Findin
 def _summary(view: NodeView, routing: Routing, results: Sequence[_Result]) -> Egress | None:
     by_code = {cause.code: cause for _pod, cause in reversed(results) if cause}
     if cause := by_code.get(POD_MASQUERADED):
-        return Egress(MASQUERADED, chain=cause.step.chain if cause.step else "")
+        return Egress(EgressState.MASQUERADED, chain=cause.step.chain if cause.step else "")
     if MASQUERADE_MISSING in by_code:
-        return Egress(DECIDED)
+        return Egress(EgressState.DECIDED)
     if cause := by_code.get(POD_ADDRESS_KEPT):
         if all(view.network.pool_of(pod.address[0]) for pod, _cause in results):
-            return Egress(DECIDED)
+            return Egress(EgressState.DECIDED)
         has_overlay = any(routing.links[name].kind in OVERLAYS for route in view.pod_routes
                           for name in route.interfaces if name in routing.links)
-        return Egress(KEPT, cause.evidence, cause.step.chain if cause.step else "", has_overlay, cause.culprit)
+        return Egress(EgressState.KEPT, cause.evidence, cause.step.chain if cause.step else "", has_overlay,
+                      cause.culprit)
     if results and all(cause and cause.code == BLOCKED for _pod, cause in results):
-        return Egress(STOPPED, by_code[BLOCKED].evidence, culprit=by_code[BLOCKED].culprit)
+        return Egress(EgressState.STOPPED, by_code[BLOCKED].evidence, culprit=by_code[BLOCKED].culprit)
     return None
 
 
@@ -141,9 +161,39 @@ def _trace(view: NodeView, pod: Client, observer: Observer | None = None) -> _Re
 def _cause(view: NodeView, exchange: Exchange) -> Cause | None:
     if exchange.works:
         # A proxy may take the requests.
-        return None if exchange.request.is_local else source_cause(view, exchange.request.branch)
+        return None if exchange.request.is_local else _source_cause(view, exchange.request.branch)
     cause = judge(exchange, view=view)
     return cause if cause and cause.code in (BLOCKED, NETWORK_POLICY) else None
+
+
+def _source_cause(view: NodeView, branch: Branch) -> Cause:
+    """Return what decides about the source of a request that leaves the cluster. The branch needs all its steps."""
+    network = view.network
+    if not branch.new_source and network.hiding_cni:
+        return Cause(UNCERTAIN, f"{network.hiding_cni.title} may masquerade pods with {network.hiding_cni.hidden_in}, "
+                     "which are not evaluated", outcome=Status.UNKNOWN)
+    outcome = Status.WORKS if _is_routed(view, branch, branch.with_original_source().packets.source) else Status.UNKNOWN
+    for cni in network.all_cnis:
+        if cause := cni.source_cause(view, branch, outcome):
+            return cause
+    if branch.new_source:
+        return Cause(POD_MASQUERADED, "requests that leave the cluster are masqueraded", masquerading_step(branch),
+                     "by", Status.WORKS)
+    if step := exempting_step(branch):
+        return Cause(POD_ADDRESS_KEPT, KEPT_TEXT, step, "because of", outcome)
+    return Cause(POD_ADDRESS_KEPT, f"{KEPT_TEXT}: no rule in POSTROUTING masquerades them", outcome=outcome)
+
+
+def _is_routed(view: NodeView, branch: Branch, source: Ranges) -> bool:
+    """Return whether the network outside is known to have routes to pods."""
+    routing, route = view.rules.routing, branch.route
+    if not intersect(view.addresses(PRIVATE[view.family]), source):
+        return True
+    if routing is None or route is None:
+        return False
+    if intersect(view.addresses(text for name in route.interfaces for text in routing.networks(name)), source):
+        return True
+    return view.network.is_announced_to_router
 
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:
@@ -153,7 +203,7 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
                           or intersect(request.branch.packets.destination, view.pod_networks))
     if is_from_pod and is_for_outside and hop.exchange.works and (
             request.branch.original or hop.intent.frontend_kind == OUTSIDE_HOST):
-        yield source_cause(view, request.branch)
+        yield _source_cause(view, request.branch)
     for node, address, pod in ((hop.source_node, hop.sent.source, hop.source_pod),
                                (hop.destination_node, request.branch.packets.destination, hop.destination_pod)):
         if pod and node not in ("", view.node_name) and (cause := _unrouted_pod(view.network, address, pod)):
@@ -164,7 +214,9 @@ def _unrouted_pod(network: PodNetwork, address: Ranges, pod: Pod) -> Cause | Non
     """Return a cause if the CNI gives no route to a pod of another node, and no other program has."""
     route = network.route_to(address[0])
     has_route = not route.network.endswith("/0") and not any(map(network.is_closed_bridge, route.interfaces))
-    return None if has_route or pod.is_host_network else network.cni.foreign_pod_cause(network, pod.title, address[0])
+    if has_route or pod.is_host_network:
+        return None
+    return network.cni.foreign_pod_cause(network.view, pod.title, address[0])
 
 
 CHECK = Check("pods to the outside", [NETWORK], of_family=_of_family, of_hop=_of_hop, needs_services=False,

@@ -21,7 +21,7 @@ from ...trace.evaluate.connection import connect
 from ...trace.model.packets import Branch
 from ...trace.model.ranges import ANY, intersect, single
 from ...trace.model.values import address_number
-from ..cause import FAILS, WORKS, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..clients import Client
 from ..frontends import UNUSED_IP
@@ -56,9 +56,9 @@ def _health(view: NodeView) -> Iterator[Cause]:
     drop = None if outcome == NOT_READY else _loopback_drop(view, port)
     if drop:
         yield Cause(FELIX_UNHEALTHY, f"Felix's health port {port} cannot be asked, because {drop.evidence}",
-                    outcome=WORKS, fix=f"The probes of calico-node need this port. {drop.fix or drop.code.fix}")
+                    outcome=Status.WORKS, fix=f"The probes of calico-node need this port. {drop.fix or drop.code.fix}")
     else:
-        yield Cause(FELIX_UNHEALTHY, texts[outcome], outcome=WORKS)
+        yield Cause(FELIX_UNHEALTHY, texts[outcome], outcome=Status.WORKS)
 
 
 def _loopback_drop(view: NodeView, port: int) -> Cause | None:
@@ -66,7 +66,7 @@ def _loopback_drop(view: NodeView, port: int) -> Cause | None:
     address = address_number(_LOCALHOST[view.family])
     packets = Client(single(address), ANY).packets("tcp", address, port)
     causes = [judge(exchange, view=view) for exchange in connect(view.rules, Branch(packets), True)]
-    return causes[0] if all(cause and cause.outcome == FAILS for cause in causes) else None
+    return causes[0] if all(cause and cause.outcome == Status.FAILS for cause in causes) else None
 
 
 def _unblocked_ranges(view: NodeView) -> list[str]:
@@ -79,7 +79,7 @@ def _unblocked_ranges(view: NodeView) -> list[str]:
 
 def _loop(ranges: list[str]) -> Cause:
     return Cause(SERVICE_LOOP, f"serviceLoopPrevention is Disabled, so packets to unused addresses of "
-                 f"{', '.join(ranges)} loop between the node and a router that sends them here", outcome=WORKS)
+                 f"{', '.join(ranges)} loop between the node and a router that sends them here", outcome=Status.WORKS)
 
 
 def _of_family(view: NodeView) -> Iterator[Finding]:

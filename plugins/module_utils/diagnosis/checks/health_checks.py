@@ -11,7 +11,7 @@ from ...finding import NOTE, WARNING, Code, Finding
 from ...kube_proxy.objects.services import ServicePort
 from ...netfilter.kernel.programs import PROXY_PROGRAMS
 from ...node_state.parts.health_checks import HEALTH_ANSWERS, HealthAnswer, ask_health_checks
-from ..cause import NOT_DIAGNOSED, WORKS, Cause
+from ..cause import NOT_DIAGNOSED, Cause, Status
 from ..check import Check, Hop
 from ..frontends import LOAD_BALANCER_IP
 from ..view import NodeView
@@ -45,7 +45,7 @@ def _cause(view: NodeView, port: ServicePort, answer: HealthAnswer | None, has_e
         text = f"reports that kube-proxy is not healthy{avoided}"
     else:
         return None
-    return Cause(code, f"the health check node port {text}", outcome=WORKS)
+    return Cause(code, f"the health check node port {text}", outcome=Status.WORKS)
 
 
 def _causes(view: NodeView) -> Iterator[tuple[ServicePort, Cause]]:

@@ -26,7 +26,7 @@ from ...trace.model.ranges import contains, single
 from ...trace.model.routing import UNICAST
 from ...trace.model.rules import DNAT
 from ...trace.model.values import address_number
-from ..cause import FAILS, UNKNOWN, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..judge import COMPETING_NAT
 from ..view import NodeView
@@ -111,13 +111,13 @@ def _cause(view: NodeView, mapping: _Mapping, of_port: Sequence[_Mapping]) -> Ca
                                                                           address_number(mapping.target))):
             return None
         return Cause(OLD_HOST_PORT, f"{mapping.title} leads to {mapping.target}, which is no known pod with this port,",
-                     mapping.step, "by", UNKNOWN if is_routed else FAILS)
+                     mapping.step, "by", Status.UNKNOWN if is_routed else Status.FAILS)
     current = next((other for other in others if _pod_of(view, other)), others[-1])
     pod = _pod_of(view, current)
     owner = f"the pod {pod.title} ({current.target})" if pod else current.target
     if current.step.table != mapping.step.table:
         return Cause(COMPETING_NAT, f"{mapping.title} leads to {owner}, or to {mapping.target}", mapping.step, "by",
-                     UNKNOWN, fix=_DELETE)
+                     Status.UNKNOWN, fix=_DELETE)
     return Cause(STALE_HOST_PORT, f"{mapping.title} does not reach {owner}, but {mapping.target}, where an earlier pod "
                  "was,", mapping.step, "because of")
 

@@ -134,14 +134,13 @@ def _pods(view: NodeView, port: ServicePort, target: _Target) -> list[Pod]:
 
 def _is_current(view: NodeView, port: ServicePort, target: _Target) -> bool:
     """Return False if an endpoint is being removed, or if its address already belongs to another pod."""
-    if target.sockets.is_stopped or not view.is_programmed(address_number(target.address)):
-        return False
-    if POD not in view.workloads.kinds:
-        # Without Pods, an address of the node can be that of any program, such as the API server.
-        return not target.is_node
-    uid = target.sockets.uid
-    return any(pod.is_ready and not pod.is_terminating and (not uid or pod.uid in ("", uid))
-               for pod in _pods(view, port, target))
+    # Without Pods, an address of the node can be that of any program, such as the API server.
+    has_pod, uid = not target.is_node, target.sockets.uid
+    if POD in view.workloads.kinds:
+        has_pod = any(pod.is_ready and not pod.is_terminating and (not uid or pod.uid in ("", uid))
+                      for pod in _pods(view, port, target))
+    # The last question reads all rules of the node.
+    return has_pod and not target.sockets.is_stopped and view.is_programmed(address_number(target.address))
 
 
 def _obstacle(target: _Target) -> str:

@@ -12,7 +12,7 @@ from ...felix.service_loops.objects import read_bgp_configuration
 from ...finding import WARNING, Code, Finding
 from ...kube_proxy.objects.services import ServicePort
 from ...trace.model.ranges import Ranges, intersect, subtract, union
-from ..cause import UNKNOWN, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..frontends import LOAD_BALANCER_IP
 from ..intent import usable_endpoints
@@ -69,7 +69,7 @@ class _Announcers:
             nodes = "externalTrafficPolicy is Local, and each node with an endpoint"
             fixes.append("Or run a pod of the Service on another node")
         text = f"no node may announce the load balancer IP, because {nodes} {' or '.join(sorted(obstacles))}"
-        return Cause(NOT_ANNOUNCED, text, outcome=UNKNOWN, fix=". ".join(fixes))
+        return Cause(NOT_ANNOUNCED, text, outcome=Status.UNKNOWN, fix=". ".join(fixes))
 
     def _obstacle(self, name: str, addresses: Ranges) -> str:
         node = self._nodes.get(name)

@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from ...finding import WARNING, Code, Finding
 from ...netfilter.kernel.programs import PROXY_PROGRAMS
 from ...node_state.parts.host import earlier_runs_fact
-from ..cause import WORKS, Cause
+from ..cause import Cause, Status
 from ..check import Check
 from ..pod_network.agents import AGENTS, KUBELET
 from ..summary import Fact
@@ -54,7 +54,7 @@ def _needed_programs(view: NodeView) -> Iterator[tuple[str, bool]]:
 
 def _readiness(view: NodeView) -> Iterator[Cause]:
     if view.network.is_ready(view.node_name) is False:
-        yield Cause(NODE_NOT_READY, "the Node is not ready", outcome=WORKS)
+        yield Cause(NODE_NOT_READY, "the Node is not ready", outcome=Status.WORKS)
 
 
 CHECK = Check("programs of the node", of_family=_of_family, of_hop=lambda hop: _readiness(hop.view),

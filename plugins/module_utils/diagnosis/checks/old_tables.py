@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from ...finding import WARNING, Code
-from ..cause import WORKS, Cause
+from ..cause import Cause, Status
 from ..check import Check
 from ..judge import OLD_RULES
 from ..view import NodeView
@@ -22,7 +22,7 @@ OLD_BACKEND = Code(
 
 def _causes(view: NodeView) -> Iterator[Cause]:
     for table in view.old_tables.values():
-        yield Cause(OLD_BACKEND if table.in_other_backend else OLD_MODE, table.text, outcome=WORKS)
+        yield Cause(OLD_BACKEND if table.in_other_backend else OLD_MODE, table.text, outcome=Status.WORKS)
 
 
 CHECK = Check("old service rules", of_family=lambda view: (cause.finding() for cause in _causes(view)),

@@ -13,7 +13,7 @@ from ...node_state.parts.network import NETWORK
 from ...trace.model.packets import Step
 from ...trace.model.ranges import intersect, single
 from ...trace.model.values import address_number
-from ..cause import FAILS, UNKNOWN, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..networks.cni import WIREGUARD
 from ..pod_network.bgp import sessions_of
@@ -43,14 +43,14 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
     network = view.network
     if not network.has_started:
         return
-    routes = [_explained(network, to_peer) for to_peer in network.peers.all]
+    routes = [_explained(network, to_peer) for to_peer in view.peers.all]
     # The CNI removes what leads to a node that is down. That node gets its own warning.
     routes = [to_peer for to_peer in routes if to_peer.is_general or network.is_ready(to_peer.peer) is not False]
     reported: dict[Cause, list[PeerRoute]] = {}
     for to_peer in routes:
         if to_peer.cause and _has_pods(view, to_peer):
             reported.setdefault(to_peer.cause, []).append(to_peer)
-    for cause, to_node in network.peers.faults_to_nodes():
+    for cause, to_node in view.peers.faults_to_nodes():
         reported.setdefault(cause, []).append(to_node)
     yield from _findings(network, reported)
     own = list(filter(None, [address_cause(network)]))
@@ -60,7 +60,7 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
     yield from (cause.finding() for cause in dict.fromkeys(filter(None, lacking)))
     yield Fact(PEER_FAULTS, list(dict.fromkeys(_faults(network, own, routes, reported)))[:MOST])
     yield Fact(TUNNEL_ENDS, tunnel_ends(network, routes))
-    if mtus := sizes(network, routes):
+    if mtus := sizes(view, routes):
         yield Fact(SIZES, mtus)
 
 
@@ -79,15 +79,15 @@ def _has_pods(view: NodeView, to_peer: PeerRoute) -> bool:
 def _faults(network: PodNetwork, own: Sequence[Cause], routes: Sequence[PeerRoute],
             reported: Collection[Cause]) -> Iterator[Fault]:
     """Yield the certain faults, the reported ones first. Each node begins with the peer after it."""
-    yield from (Fault("", cause.code.name, cause.evidence) for cause in own if cause.outcome == FAILS)
+    yield from (Fault("", cause.code.name, cause.evidence) for cause in own if cause.outcome == Status.FAILS)
     for to_peer in sorted(routes, key=lambda to: (to.cause not in reported, to.peer < network.node, to.peer)):
         cause = to_peer.cause
-        if cause is None or cause.outcome != FAILS:
+        if cause is None or cause.outcome != Status.FAILS:
             continue
         if cause in reported:
             yield Fault("" if to_peer.is_general else to_peer.peer, cause.code.name, cause.evidence)
         elif not any(other.code == cause.code for other in own):
-            yield Fault(to_peer.peer, cause.code.name, cause.evidence, network.peers.network_of(to_peer))
+            yield Fault(to_peer.peer, cause.code.name, cause.evidence, network.network_of(to_peer))
 
 
 def _findings(network: PodNetwork, reported: Mapping[Cause, Sequence[PeerRoute]]) -> Iterator[Finding]:
@@ -112,7 +112,7 @@ def _shared_finding(network: PodNetwork, cause: Cause, routes: Sequence[PeerRout
 def _unaddressed_tunnels(network: PodNetwork, routes: Sequence[PeerRoute]) -> Iterator[Cause]:
     """Yield a cause if the CNI's WireGuard link has no address. Its peers accept only addresses of pods."""
     for to_peer in routes[:1]:
-        expected = network.cni.expected_route(network, to_peer.peer, to_peer.address)
+        expected = network.expected_route(to_peer)
         if expected is None or (expected.kind, expected.device) != (WIREGUARD, to_peer.link):
             continue
         source = network.routing.preferred_source(to_peer.route, single(to_peer.address))
@@ -124,7 +124,7 @@ def _unaddressed_tunnels(network: PodNetwork, routes: Sequence[PeerRoute]) -> It
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:
     network = hop.view.network
-    for to_peer, in_reply in network.peers.of_hop(hop):
+    for to_peer, in_reply in hop.peer_routes():
         if cause := _explained(network, to_peer).cause or _detour(hop, to_peer, in_reply):
             yield cause._replace(in_reply=in_reply)
         if to_peer.tunnel or to_peer.route.gateway:
@@ -138,7 +138,7 @@ def _detour(hop: Hop, to_peer: PeerRoute, in_reply: bool) -> Cause | None:
     if not traced or not actual or traced in actual:
         return None
     return Cause(POD_NETWORK_RISK, f"{'replies' if in_reply else 'requests'} go to {min(actual)}, not to {traced}. A "
-                 "node that sees only one direction of a connection can drop it", outcome=UNKNOWN)
+                 "node that sees only one direction of a connection can drop it", outcome=Status.UNKNOWN)
 
 
 CHECK = Check("ways to other nodes", [NETWORK], of_family=_of_family, of_hop=_of_hop, applies=has_routes,

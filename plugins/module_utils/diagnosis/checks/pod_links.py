@@ -13,7 +13,7 @@ from ...node_state.parts.network import NETWORK
 from ...trace.evaluate.forwarding import bridge_bypass
 from ...trace.model.ranges import Ranges, contains, intersect, only
 from ...trace.model.values import address_number
-from ..cause import UNCERTAIN, UNKNOWN, Cause
+from ..cause import UNCERTAIN, Cause, Status
 from ..check import Check, Hop
 from ..drops import LINK_DOWN
 from ..pod_network.facts import LINK_FAULTS, MOST, POD_NETWORK_RISK, Fault
@@ -82,7 +82,7 @@ def _cut_off(own: PodNetwork, is_audit: bool) -> Iterator[tuple[Ranges, Cause, b
             # The port of a new pod has no carrier for a moment. The bridge does not tell which pod is behind a port.
             for port in [port for port in down if not is_audit or own.links[port].up is False][:1]:
                 yield pods, Cause(POD_NETWORK_RISK, f"{own.down_text(port)}. It leads to one of the pods "
-                                  f"on the bridge {bridge}", outcome=UNKNOWN, fix=LINK_DOWN.fix), False
+                                  f"on the bridge {bridge}", outcome=Status.UNKNOWN, fix=LINK_DOWN.fix), False
 
 
 def _hairpin(own: PodNetwork, bridge: str) -> Cause | None:
@@ -93,12 +93,12 @@ def _hairpin(own: PodNetwork, bridge: str) -> Cause | None:
         return None
     if own.links[bridge].promiscuous:
         return Cause(UNCERTAIN, f"the bridge {bridge} is promiscuous instead of in hairpin mode. Whether a pod can "
-                                "then reach itself through a Service depends on the kernel", outcome=UNKNOWN)
+                                "then reach itself through a Service depends on the kernel", outcome=Status.UNKNOWN)
     if len(off) == len(ports):
         return Cause(NO_HAIRPIN, f"hairpin mode is off on the bridge {bridge}, so a pod cannot reach itself through a "
                                  "Service")
     return Cause(HAIRPIN_OFF, f"hairpin mode is off on the port {off[0]} of the bridge {bridge}, so its pod cannot "
-                              "reach itself through a Service", outcome=UNKNOWN)
+                              "reach itself through a Service", outcome=Status.UNKNOWN)
 
 
 CHECK = Check("links of pods", [NETWORK], of_family=_of_family, of_hop=_of_hop, applies=has_routes,

@@ -14,7 +14,7 @@ from ...netfilter.kernel.routes import Route
 from ...node_state.parts.network import NETWORK
 from ...trace.model.ranges import contains, intersect, only, single
 from ...trace.model.routing import UNICAST, Routing
-from ..cause import UNKNOWN, WORKS, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..clients import own_networks
 from ..drops import LINK_DOWN
@@ -85,10 +85,10 @@ def _causes(view: NodeView, routing: Routing, pods: Sequence[tuple[str, int]]) -
     for node, address in pods:
         cause = _unusual(view, usual, node, address)
         if cause and (overridden := routing.overriding_rule(single(address))):
-            cause = Cause(ROUTING_RULE, overridden, outcome=UNKNOWN)
+            cause = Cause(ROUTING_RULE, overridden, outcome=Status.UNKNOWN)
         # If the gateway is a node, explain follows the packets there.
         if cause and node != view.node_name and network.nodes_with(network.route_to(address).gateway):
-            cause = cause._replace(outcome=WORKS)
+            cause = cause._replace(outcome=Status.WORKS)
         yield cause
 
 
@@ -98,21 +98,22 @@ def _unusual(view: NodeView, usual: _UsualRoutes, node: str, address: int) -> Ca
         return None
     if node == view.node_name:
         if route.gateway or route.network.endswith("/0"):
-            return Cause(POD_ROUTE, "the route to some pods of the node itself leads to a gateway", outcome=UNKNOWN)
+            return Cause(POD_ROUTE, "the route to some pods of the node itself leads to a gateway",
+                         outcome=Status.UNKNOWN)
         return None
-    route = view.network.peers.route_of_pods(address)
+    route = view.peers.route_of_pods(address)
     if route.network.endswith("/0"):
         if usual.are_specific:
             return Cause(POD_ROUTE, f"pods of {node} have only the default route, unlike those of other nodes",
-                         outcome=UNKNOWN)
-        return Cause(DEFAULT_ROUTE, "pods of other nodes have only the default route", outcome=WORKS)
+                         outcome=Status.UNKNOWN)
+        return Cause(DEFAULT_ROUTE, "pods of other nodes have only the default route", outcome=Status.WORKS)
     if view.pod_gateways and not route.gateway and any(map(view.network.is_closed_bridge, route.interfaces)):
         return Cause(ADDRESS_CONFLICT, f"the network {route.network} of the bridge {route.interfaces[0]} hides the "
-                     "route to pods of other nodes", outcome=UNKNOWN)
+                     "route to pods of other nodes", outcome=Status.UNKNOWN)
     must_lead_to_node = usual.lead_to_nodes or (usual.use_tunnel and _belongs_in_tunnel(view, address))
     if must_lead_to_node and _leads_to_other_neighbour(view, route, view.cluster.nodes[node].addresses):
         return Cause(POD_ROUTE, f"the route `{route.network} via {route.gateway}` does not lead to {node}",
-                     outcome=UNKNOWN)
+                     outcome=Status.UNKNOWN)
     return None
 
 

@@ -13,7 +13,7 @@ from ...trace.evaluate.connection import arrival_interface, connect
 from ...trace.model.packets import Branch, Packets
 from ...trace.model.ranges import contains
 from ...trace.model.values import address_number, network_ranges
-from ..cause import FAILS, Cause
+from ..cause import Cause, Status
 from ..check import Check
 from ..clients import PODS, Client, find_clients
 from ..judge import judge
@@ -28,7 +28,7 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
     targets = {endpoint.ip: (key.protocol, int(endpoint.target.rpartition(":")[2]))
                for key, endpoints in view.cluster.endpoints[view.family].items() for endpoint in endpoints}
     local = [address for address in network.local_endpoints if contains(network.pods, address_number(address))]
-    remote = [to_peer.endpoints[0] for to_peer in network.peers.all if to_peer.endpoints and not to_peer.cause]
+    remote = [to_peer.endpoints[0] for to_peer in view.peers.all if to_peer.endpoints and not to_peer.cause]
     remote_clients = [Client(address, arrival_interface(view.rules, address))
                       for address in map(network_ranges, remote[:3])]
     local_clients = find_clients(view)[PODS]
@@ -43,7 +43,7 @@ def _of_family(view: NodeView) -> Iterator[Finding]:
 def _common_cause(view: NodeView, packets: Sequence[Packets]) -> Cause | None:
     """Return a cause if all of these connections certainly fail. A rule about a single client is probably intended."""
     causes = [judge(exchange, view=view) for sent in packets for exchange in connect(view.rules, Branch(sent), False)]
-    if causes and all(cause and cause.outcome == FAILS and cause.code.severity == BROKEN for cause in causes):
+    if causes and all(cause and cause.outcome == Status.FAILS and cause.code.severity == BROKEN for cause in causes):
         return causes[0]
     return None
 

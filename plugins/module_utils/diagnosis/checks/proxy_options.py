@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from ...finding import WARNING, Code, Finding
 from ...trace.model.ranges import contains, intersect, subtract
 from ...trace.model.values import network_ranges
-from ..cause import WORKS, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..frontends import NODE_PORT
 from ..view import NodeView
@@ -45,10 +45,10 @@ def _cluster_cidr(view: NodeView) -> Iterator[Cause]:
     network = network_ranges(cidr)
     if not intersect(view.assigned, network) and not any(contains(network, pod) for pod in view.pod_endpoints):
         yield Cause(WRONG_CLUSTER_CIDR, f"kube-proxy's clusterCIDR {cidr} contains no network of pods. Connections of "
-                    "pods are masqueraded, and those of hosts in this network are not", outcome=WORKS)
+                    "pods are masqueraded, and those of hosts in this network are not", outcome=Status.WORKS)
     elif intersect(network, subtract(view.node_addresses, view.assigned)):
         yield Cause(WRONG_CLUSTER_CIDR, f"kube-proxy's clusterCIDR {cidr} contains addresses of nodes. Connections of "
-                    "their neighbours to cluster IPs are not masqueraded", outcome=WORKS)
+                    "their neighbours to cluster IPs are not masqueraded", outcome=Status.WORKS)
 
 
 def _node_port_addresses(view: NodeView) -> Iterator[Cause]:

@@ -20,7 +20,7 @@ from ...trace.model.packets import Branch, Packets
 from ...trace.model.ranges import ANY, contains, interface_names, only, only_interface
 from ...trace.model.routing import UNICAST, Routing
 from ...trace.model.values import network_ranges
-from ..cause import UNCERTAIN, UNKNOWN, Cause
+from ..cause import UNCERTAIN, Cause, Status
 from ..check import Check, Hop
 from ..clients import INTERNET, Client
 from ..drops import RP_FILTER, drop_of
@@ -76,7 +76,7 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
             yield cause
         elif cause.code == RP_FILTER:
             # A neighbour on another interface may send through that one.
-            yield cause._replace(code=REPLY_PATH, outcome=UNKNOWN, fix=RP_FILTER.fix)
+            yield cause._replace(code=REPLY_PATH, outcome=Status.UNKNOWN, fix=RP_FILTER.fix)
 
 
 def _entry(view: NodeView, routing: Routing, address: int) -> str:
@@ -97,7 +97,7 @@ def _lost(rules: RuleSet, packets: Packets, entry: str) -> Cause | None:
         leaving = only_interface(exchange.later[0].branch.packets.out_interface) if exchange.later else None
         if exchange.works and leaving and leaving != entry:
             return Cause(REPLY_PATH, f"requests arrive on {entry}, but their replies leave through {leaving}, and may "
-                         "be dropped on that way", outcome=UNKNOWN, in_reply=True)
+                         "be dropped on that way", outcome=Status.UNKNOWN, in_reply=True)
     return None
 
 

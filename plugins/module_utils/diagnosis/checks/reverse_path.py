@@ -15,7 +15,7 @@ from ...trace.model.ranges import Ranges, interface_names, subtract
 from ...trace.model.routing import UNICAST
 from ...trace.model.rules import DROP
 from ...trace.model.values import network_ranges
-from ..cause import UNKNOWN, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..clients import Client, own_networks
 from ..drops import RP_FILTER
@@ -55,7 +55,7 @@ def _dropped_hosts(view: NodeView) -> Iterator[tuple[Ranges, Cause]]:
             if all(verdict.name == DROP for verdict in verdicts):
                 rule = verdicts[0].branch.all_steps()[-1].rule
                 yield hosts, Cause(ASYMMETRIC_ROUTE, f"requests from {route.network} that arrive on {name} are lost, "
-                                   f"because {rule}", outcome=UNKNOWN, setting=rule)
+                                   f"because {rule}", outcome=Status.UNKNOWN, setting=rule)
 
 
 CHECK = Check("reverse paths", [NETWORK], of_family=_of_family, of_hop=_of_hop)

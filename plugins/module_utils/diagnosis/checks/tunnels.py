@@ -20,13 +20,13 @@ from ...trace.model.ranges import Ranges, contains, interface_names, single, uni
 from ...trace.model.routing import UNICAST
 from ...trace.model.rules import DROP, REJECT
 from ...trace.model.values import address_number, network_ranges
-from ..cause import FAILS, UNCERTAIN, UNKNOWN, Cause
+from ..cause import UNCERTAIN, Cause, Status
 from ..check import Check, Hop
 from ..drops import BLOCKED
 from ..judge import judge
 from ..networks.cni import IPIP, TUNNEL_TITLES, VXLAN, WIREGUARD
 from ..pod_network.facts import FIREWALL_FAULTS, MOST, POD_NETWORK_RISK, Fault, Tunnel
-from ..pod_network.network import PodNetwork, has_routes
+from ..pod_network.network import has_routes
 from ..pod_network.peer_route import PeerRoute
 from ..policies.denial import NETWORK_POLICY
 from ..summary import Fact
@@ -49,7 +49,7 @@ class _Channel(NamedTuple):
 
 def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
     network, faults = view.network, []
-    for cause, routes, is_all in _stopped(network, network.peers.all, with_partial=False):
+    for cause, routes, is_all in _stopped(view, view.peers.all, with_partial=False):
         # The rules learn of a new node a moment after the routes do.
         peers = sorted({to_peer.peer for to_peer in routes if to_peer.endpoints or is_all})
         if not peers:
@@ -60,49 +60,49 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
         else:
             cause = cause._replace(text=f"between this node and {first_names(peers, _NAMED)}, {cause.text}")
         yield cause.finding(network.services_at(endpoints))
-        if cause.outcome == FAILS:
+        if cause.outcome == Status.FAILS:
             faults += [Fault(peer, cause.code.name, cause.evidence) for peer in peers]
     yield Fact(FIREWALL_FAULTS, faults[:MOST])
 
 
 def _of_hop(hop: Hop) -> Iterator[Cause]:
-    network, routes = hop.view.network, list(hop.view.network.peers.of_hop(hop))
+    view, routes = hop.view, list(hop.peer_routes())
     # The request can arrive in a tunnel although the reply takes another way.
     if hop.sender and hop.sender.link and not any(in_reply and to_peer.tunnel for to_peer, in_reply in routes):
-        arriving = [to_peer for to_peer in network.peers.all if to_peer.peer == hop.sender.node and to_peer.tunnel
-                    and network.links[to_peer.link].kind == hop.sender.link.kind]
-        yield from (cause for cause, _routes, _is_all in _stopped(network, arriving[:1], [False]))
-    yield from (cause for cause, _routes, _is_all in _stopped(network, (to_peer for to_peer, _in_reply in routes)))
+        arriving = [to_peer for to_peer in view.peers.all if to_peer.peer == hop.sender.node and to_peer.tunnel
+                    and view.network.links[to_peer.link].kind == hop.sender.link.kind]
+        yield from (cause for cause, _routes, _is_all in _stopped(view, arriving[:1], [False]))
+    yield from (cause for cause, _routes, _is_all in _stopped(view, (to_peer for to_peer, _in_reply in routes)))
 
 
-def _stopped(network: PodNetwork, routes: Iterable[PeerRoute], directions: Sequence[bool] = (False, True),
+def _stopped(view: NodeView, routes: Iterable[PeerRoute], directions: Sequence[bool] = (False, True),
              with_partial: bool = True) -> Iterator[tuple[Cause, list[PeerRoute], bool]]:
     """Yield each cause that stops outer packets on this node, its routes, and whether these lead to all peers.
 
     ``directions``: True for outgoing packets. ``with_partial``: also yield what stops only some packets of a peer.
     """
-    channels = _channels(network, routes)
+    channels = _channels(view, routes)
     all_peers = {to.peer for by_address in channels.values() for to_peers in by_address.values() for to in to_peers}
     for channel, by_address in channels.items():
         for is_outgoing in directions:
             causes: dict[Cause, list[PeerRoute]] = {}
-            for address, cause, is_partial in _drops(network, channel, by_address, is_outgoing):
+            for address, cause, is_partial in _drops(view, channel, by_address, is_outgoing):
                 if is_partial or not channel.is_sure:
-                    cause = cause._replace(code=UNCERTAIN, outcome=UNKNOWN)
+                    cause = cause._replace(code=UNCERTAIN, outcome=Status.UNKNOWN)
                 if with_partial or not is_partial:
                     causes.setdefault(cause, []).extend(by_address[address])
             for cause, to_peers in causes.items():
                 yield cause, to_peers, {to_peer.peer for to_peer in to_peers} == all_peers
 
 
-def _drops(network: PodNetwork, channel: _Channel, addresses: Collection[int],
+def _drops(view: NodeView, channel: _Channel, addresses: Collection[int],
            is_outgoing: bool) -> Iterator[tuple[int, Cause, bool]]:
     """Yield each outer address whose packets are stopped, the first cause, and whether some pass all the same."""
-    tunnel, path = channel.tunnel, NodePath(network.view.rules, False)
+    tunnel, path = channel.tunnel, NodePath(view.rules, False)
     packets = channel.packets._replace(destination=union(map(single, addresses)))
     if not is_outgoing:
         packets = _arriving(packets, channel)
-    mark = network.peers.tunnels.mark_of(tunnel) if is_outgoing else 0
+    mark = view.peers.tunnels.mark_of(tunnel) if is_outgoing else 0
     ends = list(path.follow(Branch(packets, mark=mark, steps=()), is_outgoing))
     passing = union(_peers_in(end.branch, is_outgoing) for end in ends if end.verdict not in (DROP, REJECT))
     # Both directions of WireGuard are one flow, so it passes a stateful firewall if this node sends first.
@@ -112,13 +112,13 @@ def _drops(network: PodNetwork, channel: _Channel, addresses: Collection[int],
         as_replies = union(_peers_in(end.branch, is_outgoing) for end in replies if end.verdict not in (DROP, REJECT))
     remaining = set(addresses)
     for end in ends:
-        cause = judge(Exchange(end), view=network.view)
+        cause = judge(Exchange(end), view=view)
         if cause is None:
             continue
         cause = _in_tunnel(cause, tunnel, packets.destination_port[0])
         for address in sorted(filter(partial(contains, _peers_in(end.branch, is_outgoing)), remaining)):
             remaining.remove(address)
-            risk = cause._replace(code=POD_NETWORK_RISK, outcome=UNKNOWN, fix=cause.fix or cause.code.fix)
+            risk = cause._replace(code=POD_NETWORK_RISK, outcome=Status.UNKNOWN, fix=cause.fix or cause.code.fix)
             yield address, risk if contains(as_replies, address) else cause, contains(passing, address)
 
 
@@ -145,9 +145,9 @@ def _peers_in(branch: Branch, is_outgoing: bool) -> Ranges:
     return branch.with_original_source().packets.source
 
 
-def _channels(network: PodNetwork, routes: Iterable[PeerRoute]) -> dict[_Channel, dict[int, list[PeerRoute]]]:
+def _channels(view: NodeView, routes: Iterable[PeerRoute]) -> dict[_Channel, dict[int, list[PeerRoute]]]:
     """Return the routes through tunnels by the outer address of their peer."""
-    view = network.view
+    network = view.network
     channels: dict[_Channel, dict[int, list[PeerRoute]]] = {}
     for to_peer in (layer for route in routes for layer in route.layers):
         if to_peer.tunnel is None or (to_peer.cause and to_peer.outer):
@@ -159,10 +159,10 @@ def _channels(network: PodNetwork, routes: Iterable[PeerRoute]) -> dict[_Channel
             continue
         known = to_peer.outer or network.published(to_peer.peer).address
         outer = known or view.cluster.nodes[to_peer.peer].node_ips.get(view.family, "")
-        route = _outer_route(network, to_peer._replace(outer=outer))
+        route = _outer_route(view, to_peer._replace(outer=outer))
         if route is None:
             continue
-        packets = network.peers.tunnels.outer_packets(to_peer.tunnel, network_ranges(outer))
+        packets = view.peers.tunnels.outer_packets(to_peer.tunnel, network_ranges(outer))
         is_sure = bool(known or network.has_one_uplink) and len(route.interfaces) == 1
         channel = _Channel(to_peer.tunnel._replace(mac="", key=""), packets._replace(destination=()),
                            route.interfaces[0], is_sure)
@@ -170,12 +170,12 @@ def _channels(network: PodNetwork, routes: Iterable[PeerRoute]) -> dict[_Channel
     return channels
 
 
-def _outer_route(network: PodNetwork, to_peer: PeerRoute) -> Route | None:
+def _outer_route(view: NodeView, to_peer: PeerRoute) -> Route | None:
     """Return the route of outer packets, if they are in this family and leave the node."""
-    local = network.links[to_peer.link].local
-    if local and not network.view.addresses([local]):
+    local = view.network.links[to_peer.link].local
+    if local and not view.addresses([local]):
         return None
-    route = to_peer.carrier.route if to_peer.carrier else network.peers.tunnels.outer_route(to_peer)
+    route = to_peer.carrier.route if to_peer.carrier else view.peers.tunnels.outer_route(to_peer)
     return route if route and route.type == UNICAST and route.interfaces else None
 
 

@@ -12,7 +12,7 @@ from ...finding import BROKEN, WARNING, Code, Finding
 from ...node_state.parts.flows import UDP_FLOWS, UdpFlows
 from ...trace.model.ranges import contains, single
 from ...trace.model.values import address_number, protocol_number
-from ..cause import WORKS, Cause
+from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..frontends import CLUSTER_IP, EXTERNAL_KINDS
 from ..view import NodeView
@@ -79,8 +79,8 @@ def cause_of(flows: UdpFlows) -> Cause:
     where = "were never translated" if _is_untranslated(flows) else "lead to addresses that are no endpoints"
     text = f"UDP flows in the conntrack table {where}"
     if flows.answered:
-        return Cause(OLD_FLOWS, text, outcome=WORKS)
-    return Cause(DEAD_FLOWS, f"unanswered {text}", outcome=WORKS)
+        return Cause(OLD_FLOWS, text, outcome=Status.WORKS)
+    return Cause(DEAD_FLOWS, f"unanswered {text}", outcome=Status.WORKS)
 
 
 def causes_on_hop(hop: Hop, stale: Iterable[StaleFlows]) -> Iterator[Cause]:

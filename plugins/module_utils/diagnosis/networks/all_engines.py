@@ -6,18 +6,27 @@
 from __future__ import annotations
 
 from ...trace.model.packets import Step
-from . import antrea, azure_npm, calico_policies, cilium, kube_network_policies, kube_router, multi_networkpolicy, weave
+from . import calico_policies, kube_router_policies
+from .antrea import Antrea
+from .cilium import Cilium
 from .engine import PolicyEngine
+from .weave import Weave
+
+#: The chains of a policy of multi-networkpolicy have its number, as in MULTI-0-INGRESS.
+_NUMBERED = tuple(f"MULTI-{digit}" for digit in range(10))
 
 ENGINES = (
-    antrea.ENGINE,
-    azure_npm.ENGINE,
+    PolicyEngine(Antrea.title, chains=("ANTREA-POL",)),
+    PolicyEngine("Azure Network Policy Manager", chains=("AZURE-NPM",)),
     calico_policies.ENGINE,
-    cilium.ENGINE,
-    kube_network_policies.ENGINE,
-    kube_router.ENGINE,
-    multi_networkpolicy.ENGINE,
-    weave.ENGINE,
+    PolicyEngine(Cilium.title, chains=("CILIUM",)),
+    # It is also built into kindnet.
+    PolicyEngine("kube-network-policies", tables=("kube-network-policies", "kindnet-network-policies")),
+    kube_router_policies.ENGINE,
+    # It enforces policies for the additional networks of Multus.
+    PolicyEngine("multi-networkpolicy", chains=("MULTI-INGRESS", "MULTI-EGRESS", *_NUMBERED),
+                 tables=("multi_networkpolicy", "multi-networkpolicy")),
+    PolicyEngine(Weave.title, chains=("WEAVE-NPC",)),
 )
 
 

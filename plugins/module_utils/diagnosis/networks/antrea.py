@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 from .cni import Cni
-from .engine import PolicyEngine
 
 
 class Antrea(Cni):
@@ -17,6 +16,3 @@ class Antrea(Cni):
     agents = ("antrea-agent",)
     masquerading_chains = ("ANTREA-",)
     hidden_in = "OpenFlow rules"
-
-
-ENGINE = PolicyEngine(Antrea.title, chains=("ANTREA-POL",))

@@ -6,10 +6,10 @@
 from __future__ import annotations
 
 import hashlib
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ...cluster.kept_fields import CALICO_PREFIX
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
@@ -18,15 +18,26 @@ from ...trace.model.packets import Branch
 from ...trace.model.ranges import intersect
 from ...trace.model.routing import RECEIVED, UNICAST
 from ...trace.model.values import address_number, network_ranges
-from ..cause import Cause
+from ..cause import Cause, Status
+from ..family_view import FamilyView
 from ..masquerading import POD_OUTSIDE_POOLS
 from ..pod_network.facts import POD_GATEWAY
+from ..pod_network.node_routes import NodeRoutes
 from . import calico_nat
 from .calico_bgp import bgp_setup, expected_without_tunnel
-from .cni import IPIP, VXLAN, BgpSetup, Cni, CniSign, ExpectedRoute, PodPool, Published, canonical_address, field_of
-
-if TYPE_CHECKING:
-    from ..pod_network.network import PodNetwork
+from .cni import (
+    IPIP,
+    VXLAN,
+    BgpSetup,
+    Cni,
+    CniSign,
+    ExpectedRoute,
+    PodPool,
+    Published,
+    canonical_address,
+    field_of,
+    pool_with,
+)
 
 #: In IPv4 and IPv6.
 _DEVICES = {VXLAN: ("vxlan.calico", "vxlan-v6.calico"), IPIP: ("tunl0", "")}
@@ -70,54 +81,55 @@ class Calico(Cni):
         name = f"{node}-v6" if self.family == IPV6 else node
         return "66:" + hashlib.sha1(name.encode(), usedforsecurity=False).digest()[:5].hex(":")
 
-    def uses_node_addresses(self, network: PodNetwork) -> bool:
-        return any(pool.tunnel for pool in self.pools) or network.bgp is not None
+    @property
+    def uses_node_addresses(self) -> bool:
+        return any(pool.tunnel for pool in self.pools)
 
-    def expected_route(self, network: PodNetwork, peer: str, address: int) -> ExpectedRoute | None:
-        pool = network.pool_of(address)
+    def expected_route(self, routes: NodeRoutes, bgp: BgpSetup | None, peer: str, address: int) -> ExpectedRoute | None:
+        pool = pool_with(self.pools, address)
         if pool is None:
             return None
         if not pool.tunnel:
-            return expected_without_tunnel(network) if pool.is_announced else None
+            return expected_without_tunnel(routes.view, bgp) if pool.is_announced else None
         # Felix itself writes the routes of VXLAN.
-        by_bgp = pool.tunnel == IPIP and network.bgp is not None
-        own_subnet = network.view.addresses([self._subnet(network.node)])
-        if pool.is_cross_subnet and intersect(own_subnet, network.view.addresses([self.published(peer).address])):
+        by_bgp = pool.tunnel == IPIP and bgp is not None
+        own_subnet = routes.view.addresses([self._subnet(routes.node)])
+        if pool.is_cross_subnet and intersect(own_subnet, routes.view.addresses([self.published(peer).address])):
             return ExpectedRoute(by_bgp=by_bgp)
         of_ipv4, of_ipv6 = _DEVICES[pool.tunnel]
         return ExpectedRoute(pool.tunnel, of_ipv6 if self.family == IPV6 else of_ipv4, by_bgp)
 
-    def bgp(self, network: PodNetwork) -> BgpSetup | None:
-        return bgp_setup(network)
+    def bgp(self, view: FamilyView, nodes_with: Callable[[str], Collection[str]]) -> BgpSetup | None:
+        return bgp_setup(self, view, nodes_with)
 
-    def gateway_cause(self, network: PodNetwork, link: str) -> Cause | None:
-        if self.family != IPV4 or network.links[link].mac != _GATEWAY_MAC:
+    def gateway_cause(self, routes: NodeRoutes, link: str) -> Cause | None:
+        if self.family != IPV4 or routes.links[link].mac != _GATEWAY_MAC:
             return None
-        route = network.route_to(address_number(_GATEWAY))
+        route = routes.route_to(address_number(_GATEWAY))
         if route.type in RECEIVED:
             return None
         # The node answers for the gateway by proxy ARP, and the kernel does that only if it has a route there.
-        if route.type != UNICAST and not network.routing.has_selectors:
+        if route.type != UNICAST and not routes.routing.has_selectors:
             return Cause(POD_GATEWAY, f"pods get no ARP reply for their gateway {_GATEWAY}, because the node has no "
                          "default route, and no other route to that address",
                          fix=f"Add a default route, or a route to {_GATEWAY} through any interface")
-        if network.links[link].proxy_arp is False and network.routing.sysctls.get("net.ipv4.conf.all.proxy_arp") == "0":
+        if routes.links[link].proxy_arp is False and routes.routing.sysctls.get("net.ipv4.conf.all.proxy_arp") == "0":
             return Cause(POD_GATEWAY, f"the pod behind {link} gets no ARP reply for its gateway {_GATEWAY}, because "
                          "proxy_arp is off", fix=f"Set net.ipv4.conf.{link}.proxy_arp to 1, and check what resets it")
         return None
 
-    def source_cause(self, network: PodNetwork, branch: Branch, outcome: str) -> Cause | None:
-        return calico_nat.calico_source_cause(network, branch, outcome)
+    def source_cause(self, view: FamilyView, branch: Branch, outcome: Status) -> Cause | None:
+        return calico_nat.calico_source_cause(view, self.pools, branch, outcome)
 
-    def foreign_pod_cause(self, network: PodNetwork, title: str, address: int) -> Cause | None:
-        if not self.pools or network.pool_of(address) or not calico_nat.has_calico_chains(network):
+    def foreign_pod_cause(self, view: FamilyView, title: str, address: int) -> Cause | None:
+        if not self.pools or pool_with(self.pools, address) or not calico_nat.has_calico_chains(view):
             return None
         # Without routes to the pools, the gateway knows the pods, and may know this one.
-        if not any(route.gateway and network.pool_of(network_ranges(route.network)[0])
-                   for route in network.view.pod_routes):
+        if not any(route.gateway and pool_with(self.pools, network_ranges(route.network)[0])
+                   for route in view.pod_routes):
             return None
         return Cause(POD_OUTSIDE_POOLS, f"the pod {title} with the address "
-                     f"{network.view.rules.address_text(address)} is in no IPPool, so this node has no route to it")
+                     f"{view.rules.address_text(address)} is in no IPPool, so this node has no route to it")
 
     def _subnet(self, node: str) -> str:
         return self.annotation(node, CALICO_PREFIX + ("IPv6Address" if self.family == IPV6 else "IPv4Address"))

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 from .cni import Cni
-from .engine import PolicyEngine
 
 
 class Cilium(Cni):
@@ -16,6 +15,3 @@ class Cilium(Cni):
     links = ("cilium_host",)
     agents = ("cilium-agent",)
     hidden_in = "eBPF programs"
-
-
-ENGINE = PolicyEngine(Cilium.title, chains=("CILIUM",))

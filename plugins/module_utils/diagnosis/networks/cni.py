@@ -5,18 +5,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from enum import IntEnum
 from functools import cached_property
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from ...netfilter.rules.addresses import parse_address
 from ...trace.model.packets import Branch
-from ...trace.model.ranges import Ranges
-from ..cause import Cause
-
-if TYPE_CHECKING:
-    from ..pod_network.network import PodNetwork
+from ...trace.model.ranges import Ranges, contains
+from ..cause import Cause, Status
+from ..family_view import FamilyView
+from ..pod_network.node_routes import NodeRoutes
 
 #: Kinds of links that carry the packets of pods in others.
 VXLAN, IPIP, WIREGUARD = "vxlan", "ipip", "wireguard"
@@ -143,30 +142,34 @@ class Cni:
         """Return the MAC address that a node's tunnel has by default; empty if it is random."""
         return ""
 
-    def uses_node_addresses(self, network: PodNetwork) -> bool:
-        """Return whether the pod network certainly depends on the published addresses."""
+    @property
+    def uses_node_addresses(self) -> bool:
+        """Whether the pod network depends on the published addresses, even without BGP."""
         return False
 
-    def expected_route(self, network: PodNetwork, peer: str, address: int) -> ExpectedRoute | None:
+    def expected_route(self, routes: NodeRoutes, bgp: BgpSetup | None, peer: str, address: int) -> ExpectedRoute | None:
         """Return the route that a node must have to a pod of a peer; None if it may leave that to its gateway."""
         return None
 
-    def bgp(self, network: PodNetwork) -> BgpSetup | None:
-        """Return the node's BGP sessions; None if nothing shows that routes to pods depend on BGP."""
+    def bgp(self, view: FamilyView, nodes_with: Callable[[str], Collection[str]]) -> BgpSetup | None:
+        """Return the node's BGP sessions; None if nothing shows that routes to pods depend on BGP.
+
+        ``nodes_with`` returns the Nodes that name an address.
+        """
         return None
 
-    def gateway_cause(self, network: PodNetwork, link: str) -> Cause | None:
+    def gateway_cause(self, routes: NodeRoutes, link: str) -> Cause | None:
         """Return why the pod behind a link of its own cannot reach its gateway."""
         return None
 
-    def source_cause(self, network: PodNetwork, branch: Branch, outcome: str) -> Cause | None:
+    def source_cause(self, view: FamilyView, branch: Branch, outcome: Status) -> Cause | None:
         """Return what this CNI says about the source with which a pod's request leaves the cluster.
 
         ``outcome``: what it means for the connection if the pod keeps its address.
         """
         return None
 
-    def foreign_pod_cause(self, network: PodNetwork, title: str, address: int) -> Cause | None:
+    def foreign_pod_cause(self, view: FamilyView, title: str, address: int) -> Cause | None:
         """Return a cause if a pod of another node has an address for which this CNI gives no routes."""
         return None
 
@@ -182,6 +185,12 @@ class Cni:
     def annotation(self, node: str, key: str) -> str:
         """Return an annotation of a Node; empty if it has none."""
         return str(field_of(self.nodes.get(node, {}), "metadata", "annotations").get(key, ""))
+
+
+def pool_with(pools: Sequence[PodPool], address: int) -> PodPool | None:
+    """Return the pool that has an address. If pools overlap, one that masquerades decides."""
+    return max((pool for pool in pools if contains(pool.addresses, address)),
+               key=lambda pool: pool.nat_outgoing, default=None)
 
 
 def field_of(item: Mapping[str, Any], *keys: str) -> Mapping[str, Any]:

@@ -6,14 +6,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from ...trace.evaluate.connection import Exchange
 from ...trace.model.packets import Packets, Step
 from ..cause import Cause
-
-if TYPE_CHECKING:
-    from ..view import NodeView
+from ..view import NodeView
 
 INGRESS, EGRESS = "ingress", "egress"
 

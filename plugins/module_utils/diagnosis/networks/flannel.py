@@ -8,14 +8,11 @@ from __future__ import annotations
 import json
 from collections.abc import Collection
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from ...cluster.kept_fields import FLANNEL_PREFIX
 from ...netfilter.model import IPV6
-from .cni import IPIP, VXLAN, WIREGUARD, Cni, CniSign, ExpectedRoute, Published, canonical_address
-
-if TYPE_CHECKING:
-    from ..pod_network.network import PodNetwork
+from ..pod_network.node_routes import NodeRoutes
+from .cni import IPIP, VXLAN, WIREGUARD, BgpSetup, Cni, CniSign, ExpectedRoute, Published, canonical_address
 
 #: The backends that give each node routes to all pods, with the names of their devices in IPv4 and IPv6.
 _DEVICES = {VXLAN: ("flannel.{}", "flannel-v6.{}"), IPIP: ("flannel.ipip", ""), "host-gw": ("", ""),
@@ -29,6 +26,7 @@ class Flannel(Cni):
     agents = ("flanneld",)
     masquerading_chains = ("FLANNEL-", "postrtg")
     address_setting = "--iface"
+    uses_node_addresses = True
 
     def sign(self, node: str, interfaces: Collection[str]) -> CniSign:
         return CniSign.ANNOTATION if self.has_started(node) and self._backend(node) in _DEVICES else CniSign.NONE
@@ -47,14 +45,11 @@ class Flannel(Cni):
     def has_started(self, node: str) -> bool:
         return bool(self.published(node).address)
 
-    def uses_node_addresses(self, network: PodNetwork) -> bool:
-        return True
-
-    def expected_route(self, network: PodNetwork, peer: str, address: int) -> ExpectedRoute:
-        kind = self._backend(network.node)
+    def expected_route(self, routes: NodeRoutes, bgp: BgpSetup | None, peer: str, address: int) -> ExpectedRoute:
+        kind = self._backend(routes.node)
         of_ipv4, of_ipv6 = _DEVICES[kind]
-        device = (of_ipv6 if self.family == IPV6 else of_ipv4).format(self.published(network.node).vni or 1)
-        if kind == WIREGUARD and device not in network.links:
+        device = (of_ipv6 if self.family == IPV6 else of_ipv4).format(self.published(routes.node).vni or 1)
+        if kind == WIREGUARD and device not in routes.links:
             # One device can carry both families.
             device = of_ipv4
         return ExpectedRoute(kind, device) if device else ExpectedRoute()

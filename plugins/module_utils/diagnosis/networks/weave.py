@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 from .cni import Cni
-from .engine import PolicyEngine
 
 
 class Weave(Cni):
@@ -16,6 +15,3 @@ class Weave(Cni):
     links = ("weave",)
     agents = ("weaver",)
     masquerading_chains = ("WEAVE",)
-
-
-ENGINE = PolicyEngine(Weave.title, chains=("WEAVE-NPC",))

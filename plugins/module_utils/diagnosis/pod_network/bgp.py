@@ -13,7 +13,7 @@ from ...trace.evaluate.connection import connect, sender
 from ...trace.model.packets import Branch
 from ...trace.model.ranges import ANY, intersect
 from ...trace.model.values import network_ranges
-from ..cause import FAILS, UNKNOWN, Cause
+from ..cause import Cause, Status
 from ..clients import Client
 from ..drops import BLOCKED, drop_of
 from ..networks.cni import BgpSetup
@@ -49,7 +49,7 @@ class BgpSessions:
             return to_peer
         address = self._network.published(to_peer.peer).address
         fault = self.fault_of(address) if address in self._setup.neighbours else self.isolation
-        is_required = to_peer.cause.outcome == FAILS or (fault is not None and self._has_no_other_session)
+        is_required = to_peer.cause.outcome == Status.FAILS or (fault is not None and self._has_no_other_session)
         if not is_required and not self._setup.is_certain:
             # Objects that were not read may leave the pods to a router.
             return to_peer._replace(cause=None)
@@ -58,10 +58,10 @@ class BgpSessions:
             return to_peer._replace(cause=to_peer.cause._replace(text=text, fix=BGP_DOWN.fix))
         if fault.is_general:
             return to_peer._replace(cause=fault.cause, is_general=True)
-        cause = fault.cause._replace(text=f"there is no route to {self._network.peers.describe(to_peer)}: "
+        cause = fault.cause._replace(text=f"there is no route to {self._network.describe(to_peer)}: "
                                      f"{fault.cause.text}", fix=fault.cause.fix or BGP_DOWN.fix)
         if not is_required:
-            return to_peer._replace(cause=cause._replace(code=POD_NETWORK_RISK, outcome=UNKNOWN))
+            return to_peer._replace(cause=cause._replace(code=POD_NETWORK_RISK, outcome=Status.UNKNOWN))
         return to_peer._replace(cause=cause if fault.is_own else cause._replace(code=NO_PEER_ROUTE))
 
     @cached_property
@@ -118,7 +118,7 @@ class BgpSessions:
     @cached_property
     def _general_fault(self) -> SessionFault | None:
         cause, daemon = address_cause(self._network), self._setup.daemon
-        if cause and cause.outcome == FAILS:
+        if cause and cause.outcome == Status.FAILS:
             return SessionFault(cause, is_own=True, is_general=True)
         if self._state.has(AGENTS):
             if self._state.read(AGENTS).intersection(self._network.cni.routing_daemons):

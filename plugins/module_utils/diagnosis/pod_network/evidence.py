@@ -13,7 +13,7 @@ from ...node_state.parts.neighbours import FDB, NEIGHBOURS
 from ...node_state.parts.wireguard import WIREGUARD_DEVICES
 from ...trace.model.ranges import Ranges, interface_names, intersect
 from ...trace.model.routing import UNICAST
-from ..cause import NOT_DIAGNOSED, UNKNOWN, Cause
+from ..cause import NOT_DIAGNOSED, Cause, Status
 from ..networks.cni import VXLAN, WIREGUARD
 from ..proxy_rules import OTHER_PROXY
 from .network import PodNetwork
@@ -26,7 +26,7 @@ TRY_IT = "Test a real connection with nodenet_connect"
 
 def open_cause(text: str, fix: str = TRY_IT) -> Cause:
     """Return the cause of a hop that is neither shown nor refuted."""
-    return Cause(NOT_DIAGNOSED, text, outcome=UNKNOWN, fix=fix)
+    return Cause(NOT_DIAGNOSED, text, outcome=Status.UNKNOWN, fix=fix)
 
 
 def hidden_dataplane(network: PodNetwork) -> Cause | None:
@@ -34,8 +34,8 @@ def hidden_dataplane(network: PodNetwork) -> Cause | None:
     cni = network.hiding_cni
     if cni is None:
         return None
-    return Cause(OTHER_PROXY, f"{cni.title} decides with {cni.hidden_in}, which are not evaluated", outcome=UNKNOWN,
-                 fix="Check the connection with its tools, or with nodenet_connect")
+    return Cause(OTHER_PROXY, f"{cni.title} decides with {cni.hidden_in}, which are not evaluated",
+                 outcome=Status.UNKNOWN, fix="Check the connection with its tools, or with nodenet_connect")
 
 
 def unattached_pod(network: PodNetwork, address: Ranges) -> Cause | None:

@@ -5,39 +5,29 @@
 
 from __future__ import annotations
 
-from bisect import bisect_right
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from functools import cache, cached_property
-from typing import TYPE_CHECKING
 
-from ...netfilter.kernel.routes import PAIRS, Neighbour, Route
-from ...node_state.parts.neighbours import NEIGHBOURS
-from ...node_state.parts.network import NETWORK, Network
-from ...node_state.parts.wireguard import WIREGUARD_DEVICES
-from ...trace.evaluate.connection import arrival_interface, sender
-from ...trace.evaluate.forwarding import LACKS_ROUTE
-from ...trace.evaluate.path import NodePath
-from ...trace.model.packets import NEW, Branch, Packets
-from ...trace.model.ranges import Ranges, contains, interface_names, intersect, single, subtract, union
-from ...trace.model.routing import UNICAST, Routing
-from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
+from ...netfilter.kernel.routes import MAIN_TABLE, PAIRS, Route
+from ...netfilter.model import IPV6
+from ...node_state.parts.network import NETWORK
+from ...trace.model.ranges import Ranges, contains, intersect, subtract, union
+from ...trace.model.routing import UNICAST
+from ...trace.model.values import address_number, network_ranges
 from ..cause import Cause
-from ..drops import LINK_DOWN
+from ..drops import LINK_DOWN, NO_ROUTE
+from ..family_view import FamilyView
 from ..networks.all_cnis import hidden_dataplanes, read_cnis
-from ..networks.cni import WIREGUARD, BgpSetup, CniSign, PodPool, field_of
-from .peer_routes import PeerRoutes
-
-if TYPE_CHECKING:
-    from ..view import NodeView
+from ..networks.cni import TUNNEL_TITLES, BgpSetup, CniSign, ExpectedRoute, PodPool, field_of, pool_with
+from .node_routes import NodeRoutes
+from .peer_route import PeerRoute
 
 
-class PodNetwork:
+class PodNetwork(NodeRoutes):
     """One node in one address family. If its routes are unknown, it has no links and no pods."""
 
-    def __init__(self, view: NodeView) -> None:
-        self.view, self.node = view, view.node_name
-        self.routing = view.rules.routing or Routing(Network({}, {view.family: []}, {view.family: []}), view.family)
-        self.links = self.routing.links
+    def __init__(self, view: FamilyView) -> None:
+        super().__init__(view)
         self.all_cnis = read_cnis(view.objects, view.family)
         #: The one that connects this node to the others.
         self.cni = max(self.all_cnis, key=lambda cni: cni.sign(self.node, self.links))
@@ -46,15 +36,12 @@ class PodNetwork:
         self.hiding_cni = next(iter(hidden_dataplanes(view.state)), None)
         self.pools = [pool for cni in self.all_cnis for pool in cni.pools]
         self.published = cache(self.cni.published)
-        self.peers = PeerRoutes(self)
-        self._routes: dict[int, Route] = {}
 
     # --- the cluster ---
 
     def pool_of(self, address: int) -> PodPool | None:
-        """Return the pool that has an address. If pools overlap, one that masquerades decides."""
-        return max((pool for pool in self.pools if contains(pool.addresses, address)),
-                   key=lambda pool: pool.nat_outgoing, default=None)
+        """Return the pool of any CNI that has an address."""
+        return pool_with(self.pools, address)
 
     def is_ready(self, node: str) -> bool | None:
         """Return whether a Node is ready; None if it has no such condition."""
@@ -105,7 +92,11 @@ class PodNetwork:
     @cached_property
     def bgp(self) -> BgpSetup | None:
         """The node's BGP sessions, if routes to pods depend on them."""
-        return self.cni.bgp(self)
+        return self.cni.bgp(self.view, self.nodes_with)
+
+    def expected_route(self, to_peer: PeerRoute) -> ExpectedRoute | None:
+        """Return the route that the CNI must give to these pods; None if it may leave that to the gateway."""
+        return self.cni.expected_route(self, self.bgp, to_peer.peer, to_peer.address)
 
     @property
     def is_announced_to_router(self) -> bool:
@@ -157,43 +148,7 @@ class PodNetwork:
             return True
         return self.cni.has_started(self.node) and bool(self.is_ready(self.node))
 
-    # --- links and routes ---
-
-    @cached_property
-    def borders(self) -> list[int]:
-        """The addresses at which another route can begin, in order."""
-        rules = self.view.state.read(NETWORK).rules.get(self.view.family, ())
-        networks = {*(route.network for route in self.routing.routes), *(rule["to"] for rule in rules if "to" in rule)}
-        return sorted({border for text in networks for border in network_ranges(text)})
-
-    def route_to(self, address: int) -> Route:
-        """Return the route that a process on this node gets. Most other nodes have the same, so it is kept."""
-        position = bisect_right(self.borders, address)
-        if position not in self._routes:
-            self._routes[position] = self.routing.route_to(single(address))
-        return self._routes[position]
-
-    def traced_routes(self, packets: Packets, from_node: bool, mark: int = 0) -> set[Route]:
-        """Return the routes that routing rules select for packets, after the node's rules have marked them."""
-        ends = NodePath(self.view.rules, False).follow(Branch(packets, mark=mark, steps=()), from_node)
-        return {end.branch.route for end in ends if end.branch.route}
-
-    def link_from_node(self, address: Ranges) -> Ranges:
-        """Return the link on which the packets of another node arrive: that on which this node's own leave for it."""
-        rules = self.view.rules
-        if self.routing.has_selectors:
-            routes = self.traced_routes(Packets(sender(rules, address), address, single(protocol_number("tcp")),
-                                                CLIENT_PORTS, CLIENT_PORTS, state=NEW), True)
-            names = {name for route in routes for name in route.interfaces}
-            if len(names) == 1:
-                return interface_names(names.pop())
-        return arrival_interface(rules, address)
-
-    def leads_into_pair(self, route: Route) -> bool:
-        """Return whether a route is for the one address at the other end of a veth or netkit link."""
-        if route.type != UNICAST or route.gateway or not route.network.endswith(("/32", "/128")):
-            return False
-        return any(self.links[name].kind in PAIRS for name in route.interfaces if name in self.links)
+    # --- links and routes to other nodes ---
 
     def is_closed_bridge(self, name: str) -> bool:
         """Return whether a link is a bridge that connects only containers, as those of Docker do."""
@@ -214,53 +169,63 @@ class PodNetwork:
         """The links with an address that the node's Node names."""
         return {link for address, link in self.links_by_address.items() if self.node in self.nodes_with(address)}
 
-    def kind_of(self, name: str) -> str:
-        """Return the kind of a link. WireGuard in user space has a tun device."""
-        kind = self.links[name].kind if name in self.links else ""
-        return WIREGUARD if kind == "tun" and name in self.view.state.read(WIREGUARD_DEVICES) else kind
+    def is_missing(self, route: Route) -> bool:
+        """Return whether the route that packets for pods get discards them, or is one for other hosts, too."""
+        if route.type != UNICAST:
+            return True
+        if route.gateway and contains(self.view.node_addresses, address_number(route.gateway)):
+            return False
+        if route.network.endswith("/0"):
+            # A routing rule can select a table whose only route leads into a mesh of the nodes.
+            return route.table == MAIN_TABLE or bool(route.gateway)
+        if not route.gateway or any(self.kind_of(name) in TUNNEL_TITLES for name in route.interfaces):
+            return False
+        first, end = network_ranges(route.network)
+        return not (contains(self.view.pod_networks, first) and contains(self.view.pod_networks, end - 1))
 
-    @cached_property
-    def has_one_uplink(self) -> bool:
-        """Whether all hosts other than pods are behind the same link."""
-        routes = set(self.routing.routes) - set(self.view.pod_routes)
-        return len({route.interfaces for route in routes
-                    if route.type == UNICAST and not route.network.startswith("fe80:")}) == 1
+    def checked_for_bridge(self, to_peer: PeerRoute, uplinks: Collection[str] = ()) -> PeerRoute:
+        """Add a cause if a route looks for the peer, or for a router, among the containers of a bridge.
 
-    def subnets(self, name: str) -> Ranges:
-        """Return the networks of a link's addresses."""
-        return self.view.addresses(self.routing.networks(name))
+        ``uplinks``: for outer packets, the links that their tunnel is configured for. No Node need name their address.
+        """
+        route = to_peer.route
+        if route.type != UNICAST or len(route.interfaces) != 1:
+            return to_peer
+        link, next_hop = route.interfaces[0], route.gateway or self.view.rules.address_text(to_peer.address)
+        if link in uplinks or link in self.node_links or not self.is_closed_bridge(link):
+            return to_peer
+        if to_peer.peer not in self.nodes_with(next_hop):
+            if route.gateway:
+                next_hop = f"via {route.gateway}"
+            elif not uplinks:
+                return to_peer
+        return to_peer._replace(cause=Cause(
+            NO_ROUTE, f"the route to {to_peer.peer} ({next_hop}) ends on the bridge {link}, which leads to no other "
+            "node", fix=f"Give {link} a network that the nodes do not use, or remove it"))
 
-    def link_with(self, address: str) -> str:
-        """Return the link that has an address of either family; empty if none has."""
-        return self.links_by_address.get(address, "")
+    def link_down(self, to_peer: PeerRoute, name: str, role: str) -> PeerRoute:
+        """Return a route that ends at a link. ``role`` completes the sentence "It …"."""
+        down = self.down_text(name)
+        return to_peer._replace(cause=Cause(LINK_DOWN, f"{down}. It {role}", setting=down), is_general=True)
 
-    @cached_property
-    def links_by_address(self) -> dict[str, str]:
-        """The first link that has each of the node's addresses."""
-        return {text.partition("/")[0]: name for name, link in reversed(list(self.links.items()))
-                for text in link.addresses}
+    def network_of(self, to_peer: PeerRoute) -> str:
+        """Return the network of the pods that a route leads to, or else their address."""
+        for text in self.networks_of(to_peer.peer):
+            if contains(network_ranges(text), to_peer.address):
+                return text
+        pool = self.pool_of(to_peer.address)
+        if pool is None or pool not in self.cni.pools:
+            return self.view.rules.address_text(to_peer.address)
+        bits = (128 if self.view.family == IPV6 else 32) - pool.block_size
+        return f"{self.view.rules.address_text(to_peer.address >> bits << bits)}/{pool.block_size}"
 
-    @cached_property
-    def neighbours(self) -> dict[tuple[str, str], Neighbour]:
-        """The neighbour entries of both families, by link and address."""
-        return {(entry.interface, entry.address): entry for entry in self.view.state.read(NEIGHBOURS)}
-
-    def down_text(self, name: str) -> str:
-        """Return why a link passes no packets."""
-        return f"the link {name} is down" + ("" if self.links[name].up is False else " (no carrier)")
-
-    def with_root_cause(self, cause: Cause) -> Cause:
-        """Blame a missing route on the node's uplink if that is switched off. The kernel then deletes its routes."""
-        if cause.setting != LACKS_ROUTE:
-            return cause
-        for name in filter(None, map(self.link_with, self.view.options.node_ips.values())):
-            if self.links[name].up is False:
-                down = self.down_text(name)
-                return cause._replace(code=LINK_DOWN, text=f"the node has no route to other hosts, because {down}",
-                                      setting=down)
-        return cause
+    def describe(self, to_peer: PeerRoute) -> str:
+        """Return the words for the end of a route, such as ``the pods of node2 (10.244.2.0/24)``."""
+        if self.nodes_with(self.view.rules.address_text(to_peer.address)):
+            return f"{to_peer.peer} ({self.network_of(to_peer)})"
+        return f"the pods of {to_peer.peer} ({self.network_of(to_peer)})"
 
 
-def has_routes(view: NodeView) -> bool:
+def has_routes(view: FamilyView) -> bool:
     """Return False for a node with too many routes to read. If they were not saved, the check names what it needs."""
     return view.rules.routing is not None or not view.state.has(NETWORK)

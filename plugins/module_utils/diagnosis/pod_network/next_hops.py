@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable
 
 from ...netfilter.kernel.routes import Neighbour, Route
-from ..cause import UNKNOWN, Cause
+from ..cause import Cause, Status
 from .facts import POD_NETWORK_RISK
 from .network import PodNetwork
 
@@ -32,7 +32,8 @@ def silent_neighbour(entries: Iterable[Neighbour]) -> Cause | None:
         if entry.state in _UNANSWERED:
             request = "neighbour solicitation" if ":" in entry.address else "ARP request"
             return Cause(POD_NETWORK_RISK, f"{entry.address} has not answered the last {request} on {entry.interface}",
-                         outcome=UNKNOWN, fix="Check that it is up, and the link, bridge or switch that leads to it")
+                         outcome=Status.UNKNOWN,
+                         fix="Check that it is up, and the link, bridge or switch that leads to it")
     return None
 
 
@@ -43,6 +44,6 @@ def outdated_entry(entries: Iterable[Neighbour], node: str, addresses: Collectio
         is_configured = entry.state == "permanent" and entry.mac
         if is_configured and entry.address in addresses and macs and entry.mac not in macs:
             return Cause(POD_NETWORK_RISK, f"the permanent neighbour entry for {entry.address} on {entry.interface} "
-                         f"has {entry.mac}, which no link of {node} has", outcome=UNKNOWN,
+                         f"has {entry.mac}, which no link of {node} has", outcome=Status.UNKNOWN,
                          fix="Delete the entry with `ip neigh del`, and in the configuration that has added it")
     return None

@@ -9,7 +9,7 @@ from collections.abc import Iterator, Mapping
 
 from ...trace.model.ranges import intersect
 from ...trace.model.values import network_ranges
-from ..cause import UNKNOWN, Cause
+from ..cause import Cause, Status
 from .facts import POD_NETWORK_RISK, WRONG_NODE_ADDRESS
 from .network import PodNetwork
 
@@ -23,13 +23,14 @@ def address_cause(network: PodNetwork) -> Cause | None:
               if peer != network.node and network.is_ready(peer) is not False}
     if not others:
         return None
-    is_used = cni.uses_node_addresses(network) or bool(intersect(view.pod_gateways, view.addresses(others.values())))
+    are_gateways = bool(intersect(view.pod_gateways, view.addresses(others.values())))
+    is_used = are_gateways or network.bgp is not None or cni.uses_node_addresses
     fix = f"Tell {cni.title} which interface to use ({cni.address_setting}), and restart its pod"
     for fault, is_certain in _faults(network, chosen, others):
         text = f"{cni.title} has chosen the address {chosen} for {network.node}, {fault}"
         if is_certain and is_used:
             return Cause(WRONG_NODE_ADDRESS, text, fix=fix)
-        return Cause(POD_NETWORK_RISK, text, outcome=UNKNOWN, fix=fix)
+        return Cause(POD_NETWORK_RISK, text, outcome=Status.UNKNOWN, fix=fix)
     return None
 
 

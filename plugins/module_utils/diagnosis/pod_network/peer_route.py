@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ...finding import Code
 from ...netfilter.kernel.routes import Route
-from ..cause import UNKNOWN, Cause
+from ..cause import Cause, Status
 from .facts import POD_NETWORK_RISK, Tunnel
 
 
@@ -49,4 +49,4 @@ class PeerRoute(NamedTuple):
 
     def at_risk(self, text: str) -> PeerRoute:
         """Return the route with a cause that may stop its packets."""
-        return self._replace(cause=Cause(POD_NETWORK_RISK, text, outcome=UNKNOWN))
+        return self._replace(cause=Cause(POD_NETWORK_RISK, text, outcome=Status.UNKNOWN))

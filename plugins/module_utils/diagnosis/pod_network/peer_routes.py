@@ -6,30 +6,25 @@
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from ...netfilter.kernel.routes import MAIN_TABLE, Route
-from ...netfilter.model import IPV6
 from ...trace.evaluate.connection import arrival_interface
 from ...trace.evaluate.forwarding import unroutable_reason
 from ...trace.evaluate.path import End
 from ...trace.model.packets import NEW, Packets
-from ...trace.model.ranges import Ranges, contains, interface_names, intersect, only, single, subtract, union
+from ...trace.model.ranges import Ranges, contains, interface_names, only, single, subtract
 from ...trace.model.routing import RECEIVED, UNICAST
 from ...trace.model.rules import ACCEPT
 from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
 from ..cause import Cause
-from ..drops import LINK_DOWN, NO_ROUTE
+from ..drops import NO_ROUTE
 from ..networks.cni import IPIP, TUNNEL_TITLES, VXLAN, ExpectedRoute
 from .facts import NO_PEER_ROUTE, TUNNEL_MISSING
+from .network import PodNetwork
 from .peer_route import PeerRoute
 from .tunnel_follower import TunnelFollower
-
-if TYPE_CHECKING:
-    from ..check import Hop
-    from .network import PodNetwork
 
 
 class PeerRoutes:
@@ -67,46 +62,13 @@ class PeerRoutes:
             if node_ip and peer != network.node and network.is_ready(peer) is not False:
                 address = address_number(node_ip)
                 route = network.route_to(address)
-                to_node = self.checked_for_bridge(PeerRoute(peer, address, (), route))
+                to_node = network.checked_for_bridge(PeerRoute(peer, address, (), route))
                 # A mark can select another route.
                 if to_node.cause and network.link_from_node(single(address)) == interface_names(route.interfaces[0]):
                     yield to_node.cause, to_node
 
-    def checked_for_bridge(self, to_peer: PeerRoute, uplinks: Collection[str] = ()) -> PeerRoute:
-        """Add a cause if a route looks for the peer, or for a router, among the containers of a bridge.
-
-        ``uplinks``: for outer packets, the links that their tunnel is configured for. No Node need name their address.
-        """
-        network, route = self._network, to_peer.route
-        if route.type != UNICAST or len(route.interfaces) != 1:
-            return to_peer
-        link, next_hop = route.interfaces[0], route.gateway or self._view.rules.address_text(to_peer.address)
-        if link in uplinks or link in network.node_links or not network.is_closed_bridge(link):
-            return to_peer
-        if to_peer.peer not in network.nodes_with(next_hop):
-            if route.gateway:
-                next_hop = f"via {route.gateway}"
-            elif not uplinks:
-                return to_peer
-        return to_peer._replace(cause=Cause(
-            NO_ROUTE, f"the route to {to_peer.peer} ({next_hop}) ends on the bridge {link}, which leads to no other "
-            "node", fix=f"Give {link} a network that the nodes do not use, or remove it"))
-
-    def of_hop(self, hop: Hop) -> Iterator[tuple[PeerRoute, bool]]:
-        """Yield the routes of request and reply that lead to other nodes, and whether it is that of the reply."""
-        request = hop.exchange.request
-        if to_peer := self._of_packets(hop.destination_node, request.branch.packets.destination, request):
-            yield to_peer, False
-        if hop.sender is None:
-            return
-        peer = hop.source_node
-        # After masquerading, the source is an address of the sender or of its tunnel.
-        if not peer and intersect(hop.sent.source, union([self._view.pod_networks, self._view.node_addresses])):
-            peer = hop.sender.node
-        if to_peer := self._of_packets(peer, hop.sent.source, next(iter(hop.exchange.later), None)):
-            yield to_peer, True
-
-    def _of_packets(self, peer: str, addresses: Ranges, end: End | None) -> PeerRoute | None:
+    def of_packets(self, peer: str, addresses: Ranges, end: End | None) -> PeerRoute | None:
+        """Return the route of traced packets to one address on a peer; None if there is nothing to check."""
         address = only(addresses)
         if address is None or peer == self._network.node or peer not in self._view.cluster.nodes:
             return None
@@ -117,7 +79,7 @@ class PeerRoutes:
         # Any route may lead to the node itself, so only tunnels and bridges are left to check.
         if route and any(self._network.kind_of(name) in TUNNEL_TITLES for name in route.interfaces):
             return self.tunnels.follow(PeerRoute(peer, address, (), route))
-        to_node = self.checked_for_bridge(PeerRoute(peer, address, (), route)) if route else None
+        to_node = self._network.checked_for_bridge(PeerRoute(peer, address, (), route)) if route else None
         return to_node if to_node and to_node.cause else None
 
     def to(self, peer: str, address: int, endpoints: Sequence[str] = (), route: Route | None = None) -> PeerRoute:
@@ -127,64 +89,27 @@ class PeerRoutes:
         route = to_peer.route
         if route.type in RECEIVED or route.others:
             return to_peer
-        if self.is_missing(route):
+        if network.is_missing(route):
             to_peer = self._unrouted(to_peer)
             if to_peer.cause:
                 return to_peer
         names = [name for name in route.interfaces if name in network.links]
         if route.gateway and names and all(network.links[name].is_down for name in names):
-            return self.link_down(to_peer, names[0], "leads to the pods of other nodes")
+            return network.link_down(to_peer, names[0], "leads to the pods of other nodes")
         return self.tunnels.follow(to_peer)
-
-    def is_missing(self, route: Route) -> bool:
-        """Return whether the route that packets for pods get discards them, or is one for other hosts, too."""
-        if route.type != UNICAST:
-            return True
-        if route.gateway and contains(self._view.node_addresses, address_number(route.gateway)):
-            return False
-        if route.network.endswith("/0"):
-            # A routing rule can select a table whose only route leads into a mesh of the nodes.
-            return route.table == MAIN_TABLE or bool(route.gateway)
-        if not route.gateway or any(self._network.kind_of(name) in TUNNEL_TITLES for name in route.interfaces):
-            return False
-        first, end = network_ranges(route.network)
-        return not (contains(self._view.pod_networks, first) and contains(self._view.pod_networks, end - 1))
-
-    def network_of(self, to_peer: PeerRoute) -> str:
-        """Return the network of the pods that a route leads to, or else their address."""
-        view, network = self._view, self._network
-        for text in network.networks_of(to_peer.peer):
-            if contains(network_ranges(text), to_peer.address):
-                return text
-        pool = network.pool_of(to_peer.address)
-        if pool is None or pool not in network.cni.pools:
-            return view.rules.address_text(to_peer.address)
-        bits = (128 if view.family == IPV6 else 32) - pool.block_size
-        return f"{view.rules.address_text(to_peer.address >> bits << bits)}/{pool.block_size}"
-
-    def describe(self, to_peer: PeerRoute) -> str:
-        """Return the words for the end of a route, such as ``the pods of node2 (10.244.2.0/24)``."""
-        if self._network.nodes_with(self._view.rules.address_text(to_peer.address)):
-            return f"{to_peer.peer} ({self.network_of(to_peer)})"
-        return f"the pods of {to_peer.peer} ({self.network_of(to_peer)})"
-
-    def link_down(self, to_peer: PeerRoute, name: str, role: str) -> PeerRoute:
-        """Return a route that ends at a link. ``role`` completes the sentence "It …"."""
-        down = self._network.down_text(name)
-        return to_peer._replace(cause=Cause(LINK_DOWN, f"{down}. It {role}", setting=down), is_general=True)
 
     def route_of_pods(self, address: int) -> Route:
         """Return the route that the node's pods get. Routing rules can give them one that its processes lack."""
         network = self._network
         route = network.route_to(address)
-        if not network.routing.has_selectors or not self.is_missing(route):
+        if not network.routing.has_selectors or not network.is_missing(route):
             return route
         pods = network.pods or self._view.addresses(network.networks_of(network.node))
         for source in subtract(pods, self._view.rules.received)[:1]:
             packets = Packets(single(source), single(address), single(protocol_number("tcp")), CLIENT_PORTS,
                               CLIENT_PORTS, in_interface=arrival_interface(self._view.rules, single(source)), state=NEW)
             for traced in network.traced_routes(packets, False):
-                if traced.table != MAIN_TABLE and not self.is_missing(traced):
+                if traced.table != MAIN_TABLE and not network.is_missing(traced):
                     return traced
         return route
 
@@ -196,16 +121,16 @@ class PeerRoutes:
         if route.type == UNICAST and network.routing.overriding_rule(single(to_peer.address)):
             # The CNI has done its part. The check of routing rules reports this.
             return to_peer
-        expected = network.cni.expected_route(network, to_peer.peer, to_peer.address)
+        expected = network.expected_route(to_peer)
         if expected and expected.device and not self._has_overlay:
             to_peer = self._without_device(to_peer, expected)
             if to_peer.cause:
                 return to_peer
         to_peer = to_peer._replace(awaits_bgp=bool(expected and expected.by_bgp))
-        text = f"there is no route to {self.describe(to_peer)}"
+        text = f"there is no route to {network.describe(to_peer)}"
         if route.type != UNICAST:
             if route.network:
-                text = f"the route `{route.type} {route.network}` discards the packets for {self.describe(to_peer)}"
+                text = f"the route `{route.type} {route.network}` discards the packets for {network.describe(to_peer)}"
             cause = Cause(NO_ROUTE, text, setting=unroutable_reason(route))
             return to_peer._replace(cause=network.with_root_cause(cause))
         instead = f"the gateway {route.gateway}" if route.gateway else ", ".join(route.interfaces)
@@ -222,7 +147,7 @@ class PeerRoutes:
             return to_peer.stopped(TUNNEL_MISSING, f"the tunnel {expected.device} does not exist, but {cni} needs it "
                                    f"to reach the pods of other nodes with {TUNNEL_TITLES[expected.kind]}", True)
         if link.is_down:
-            return self.link_down(to_peer, expected.device, f"is {cni}'s tunnel to the pods of other nodes")
+            return self._network.link_down(to_peer, expected.device, f"is {cni}'s tunnel to the pods of other nodes")
         return to_peer
 
     @cached_property

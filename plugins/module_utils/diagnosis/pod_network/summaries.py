@@ -15,7 +15,7 @@ from ...trace.model.packets import RELATED, Branch, Packets
 from ...trace.model.ranges import ANY, intersect, single
 from ...trace.model.routing import UNICAST
 from ...trace.model.values import address_number, network_ranges, protocol_number
-from ..cause import FAILS
+from ..cause import Status
 from ..clients import PODS, find_clients
 from ..drops import BLOCKED
 from ..judge import judge
@@ -56,7 +56,7 @@ def _has_peer_routes(network: PodNetwork, routes: Sequence[PeerRoute]) -> bool |
     to_endpoints = [to_peer.route for to_peer in routes if to_peer.route.type == UNICAST and to_peer.endpoints]
     if not to_endpoints:
         return None
-    return bool(network.view.pod_gateways) or not all(map(network.peers.is_missing, to_endpoints))
+    return bool(network.view.pod_gateways) or not all(map(network.is_missing, to_endpoints))
 
 
 def _tunnel(network: PodNetwork, name: str) -> Tunnel:
@@ -95,8 +95,9 @@ def _is_unusual(network: PodNetwork, entry: Entry) -> bool:
     return bool(entry.tunnel.mac) and network.cni.usual_mac(entry.peer) not in ("", entry.tunnel.mac)
 
 
-def sizes(network: PodNetwork, routes: Iterable[PeerRoute]) -> Sizes | None:
+def sizes(view: NodeView, routes: Iterable[PeerRoute]) -> Sizes | None:
     """Return the MTUs on these routes; None if the node has no pods, or if its CNI may set their MTU in routes."""
+    network = view.network
     names = [*network.routed_pods, *(port for ports in network.bridges.values() for port in ports)]
     pod_mtu = max((network.links[name].mtu for name in names), default=0)
     if not pod_mtu or network.has_own_routing:
@@ -107,8 +108,8 @@ def sizes(network: PodNetwork, routes: Iterable[PeerRoute]) -> Sizes | None:
     if 0 < bridge_mtu < pod_mtu:
         result = result._replace(bridge=bridge, bridge_mtu=bridge_mtu)
     if any(way_out.mtu < pod_mtu for way_out in exits):
-        icmp_stop, is_certain = _icmp_stop(network.view)
-        result = result._replace(icmp_stop=icmp_stop, is_certain=is_certain and not _clamps_segments(network.view))
+        icmp_stop, is_certain = _icmp_stop(view)
+        result = result._replace(icmp_stop=icmp_stop, is_certain=is_certain and not _clamps_segments(view))
     return result
 
 
@@ -139,7 +140,7 @@ def _icmp_stop(view: NodeView) -> tuple[str, bool]:
     if cause is None:
         return "", False
     return cause._replace(text=cause.text.removeprefix("requests ")).evidence if cause.code == BLOCKED else (
-        "may be stopped"), all(other and other.code == BLOCKED and other.outcome == FAILS for other in causes)
+        "may be stopped"), all(other and other.code == BLOCKED and other.outcome == Status.FAILS for other in causes)
 
 
 def _clamps_segments(view: NodeView) -> bool:

@@ -7,7 +7,6 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from functools import cached_property
-from typing import TYPE_CHECKING
 
 from ...finding import Code
 from ...netfilter.kernel.routes import MAIN_TABLE, FdbEntry, Link, Route
@@ -21,10 +20,8 @@ from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, 
 from ..drops import NO_ROUTE
 from ..networks.cni import IPIP, TUNNEL_TITLES, VXLAN, WIREGUARD
 from .facts import ALLOWED_IPS, TUNNEL_ENTRY, WRONG_NODE_ADDRESS, Tunnel
+from .network import PodNetwork
 from .peer_route import PeerRoute
-
-if TYPE_CHECKING:
-    from .network import PodNetwork
 
 #: The FDB entry for all frames that have no other.
 _FLOOD = "00:00:00:00:00:00"
@@ -44,7 +41,7 @@ class TunnelFollower:
         to_peer, link = to_peer._replace(link=names[0]), self._network.links[names[0]]
         kind = self._network.kind_of(to_peer.link)
         if kind not in TUNNEL_TITLES or link.external:
-            return to_peer if passed else self._network.peers.checked_for_bridge(to_peer)
+            return to_peer if passed else self._network.checked_for_bridge(to_peer)
         if kind == VXLAN:
             to_peer = self._into_vxlan(to_peer, link)
         elif kind == WIREGUARD:
@@ -161,10 +158,10 @@ class TunnelFollower:
         tunnel = network.links[to_peer.link]
         carrier = PeerRoute(to_peer.peer, address_number(to_peer.outer), to_peer.endpoints, route)
         # A bridge without containers can be down, too, but it would not help to bring it up.
-        carrier = network.peers.checked_for_bridge(carrier, {tunnel.lower, network.link_with(tunnel.local)} - {""})
+        carrier = network.checked_for_bridge(carrier, {tunnel.lower, network.link_with(tunnel.local)} - {""})
         if not carrier.cause:
             if route.interfaces and all(network.links[name].is_down for name in route.interfaces):
-                return network.peers.link_down(to_peer, route.interfaces[0], f"carries the tunnel {to_peer.link}")
+                return network.link_down(to_peer, route.interfaces[0], f"carries the tunnel {to_peer.link}")
             carrier = self.follow(carrier, passed)
         return to_peer._replace(carrier=carrier, cause=carrier.cause, is_general=carrier.is_general)
 
@@ -173,7 +170,7 @@ class TunnelFollower:
                                f"{to_peer.outer}, {reason}")
 
     def _describe(self, to_peer: PeerRoute) -> str:
-        return self._network.peers.describe(to_peer)
+        return self._network.describe(to_peer)
 
     @cached_property
     def _fdb(self) -> dict[tuple[str, str], list[FdbEntry]]:

@@ -13,7 +13,7 @@ from ...netfilter.kernel.backend import LEGACY_SUFFIX
 from ...trace.evaluate.connection import Exchange
 from ...trace.model.packets import Step
 from ...trace.model.ranges import only_interface
-from ..cause import UNCERTAIN, UNKNOWN, Cause
+from ..cause import UNCERTAIN, Cause, Status
 from ..intent import RESTRICTED
 from ..view import NodeView
 from .calico_comments import endpoint_chain, policy_chain, read_denial
@@ -112,12 +112,12 @@ def _unknown_interface(drop: Cause, view: NodeView | None, exchange: Exchange) -
     is_incoming = "-to-wl-" in exchange.deciding_step.chain
     interface = only_interface(packets.out_interface if is_incoming else packets.in_interface)
     if view is None or interface is None:
-        return drop._replace(code=UNCERTAIN, outcome=UNKNOWN, preposition="",
+        return drop._replace(code=UNCERTAIN, outcome=Status.UNKNOWN, preposition="",
                              text="Calico drops the packets if they use an interface that Felix has not programmed")
     pod = next((local.pod for local in local_pods(view) if local.interface == interface), None)
     title = pod.title if pod else address_in(view, packets.destination if is_incoming else packets.source)
     text = f"Felix has not programmed the pod {title}, so Calico drops its packets as those of the unknown interface "
     if pod and not view.workloads.is_due(pod):
-        return drop._replace(code=UNCERTAIN, outcome=UNKNOWN, preposition="", fix="Ask again in a minute",
+        return drop._replace(code=UNCERTAIN, outcome=Status.UNKNOWN, preposition="", fix="Ask again in a minute",
                              text=f"{text}{interface}. The pod is just starting or ending")
     return drop._replace(code=POD_NOT_PROGRAMMED, preposition="", text=text + interface)

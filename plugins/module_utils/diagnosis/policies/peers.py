@@ -15,6 +15,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
 from typing import Any, NamedTuple
 
+from ...cluster.lenient import mappings_among
 from ...cluster.workloads import NETWORK_POLICY, Policy
 from ...felix.detect.selector import selects
 
@@ -74,10 +75,10 @@ def peers_of(policy: Policy) -> Iterator[Peer]:
     """Yield the selectors that a policy allows. Of Calico's kinds, only those of simple terms are read."""
     own = (f'{_NAMESPACE} == "{policy.namespace}"',) if policy.namespace else ()
     for direction, side, calico_side in (("ingress", "from", "source"), ("egress", "to", "destination")):
-        for rule in _mappings(policy.spec.get(direction)):
+        for rule in mappings_among(policy.spec.get(direction)):
             if policy.kind != NETWORK_POLICY:
                 yield from _calico_peer(rule.get(calico_side), own) if rule.get("action") == "Allow" else ()
-            for peer in _mappings(rule.get(side)):
+            for peer in mappings_among(rule.get(side)):
                 namespaces = peer.get("namespaceSelector")
                 if "ipBlock" not in peer:
                     yield Peer(own if namespaces is None else (*_terms(namespaces, _OF_NAMESPACE),)
@@ -94,10 +95,10 @@ def _calico_peer(entity: Any, own: tuple[str, ...]) -> Iterator[Peer]:
 
 def _terms(selector: Any, prefix: str = "") -> Iterator[str]:
     """Yield the terms of a label selector of Kubernetes."""
-    for fields in _mappings([selector]):
-        for labels in _mappings([fields.get("matchLabels")]):
+    for fields in mappings_among([selector]):
+        for labels in mappings_among([fields.get("matchLabels")]):
             yield from (f'{prefix}{key} == "{labels[key]}"' for key in sorted(labels))
-        for expression in _mappings(fields.get("matchExpressions")):
+        for expression in mappings_among(fields.get("matchExpressions")):
             values = ", ".join(f'"{value}"' for value in sorted(set(map(str, expression.get("values") or ()))))
             yield _OPERATORS.get(str(expression.get("operator")), "").format(
                 key=f"{prefix}{expression.get('key')}", values=values)
@@ -105,7 +106,3 @@ def _terms(selector: Any, prefix: str = "") -> Iterator[str]:
 
 def _all_of(terms: Sequence[str]) -> str:
     return terms[0] if len(terms) == 1 else f"({' && '.join(terms)})"
-
-
-def _mappings(value: Any) -> list[dict[str, Any]]:
-    return [item for item in value if isinstance(item, dict)] if isinstance(value, list) else []

@@ -5,14 +5,10 @@
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
 from ...trace.model.packets import Packets
 from ...trace.model.ranges import Ranges, only
 from ...trace.model.values import protocol_number
-
-if TYPE_CHECKING:
-    from ..view import NodeView
+from ..view import NodeView
 
 _WITH_PORTS: dict[int | None, str] = {protocol_number(name): name for name in ("tcp", "udp", "sctp")}
 

@@ -27,7 +27,7 @@ from ...reconcile.node_rules import native_parts
 from ...trace.compare.affected import Destination
 from ...trace.compare.classes import Shares
 from ...trace.compare.difference import TrafficChange, compare_destination
-from ...trace.compare.effects import DROPPED, REFUSED, REJECTED, UNTRANSLATED, effects, result_of
+from ...trace.compare.effects import STOPS, Effect, effects, result_of
 from ...trace.evaluate.path import trace
 from ...trace.evaluate.rule_set import RuleSet
 from ...trace.model.host import Addresses
@@ -131,18 +131,18 @@ def _frontends(port: ServicePort, options: ProxyOptions, family: str) -> Iterato
         yield Frontend(_HEALTH_CHECK, node_ip, port.health_check_node_port)
 
 
-def _effects(changes: Sequence[TrafficChange], on_node: bool) -> set[str]:
+def _effects(changes: Sequence[TrafficChange], on_node: bool) -> set[Effect]:
     """Return what changes for connections. Those that fail in another way than before do not count.
 
     ``on_node``: the address belongs to this node. If it does not, only kube-proxy makes connections arrive: without
     endpoints, those of the node itself to an external IP fail in both modes.
     """
     return {effect for one in changes if _is_visible(one) and (on_node or not _leaves_node(one.before))
-            for effect in effects(one.before, one.after)} - {REFUSED}
+            for effect in effects(one.before, one.after)} - {Effect.REFUSED}
 
 
 def _leaves_node(shares: Shares) -> bool:
-    return all(result_of(outcome) == UNTRANSLATED for outcome in shares)
+    return all(result_of(outcome) == Effect.UNTRANSLATED for outcome in shares)
 
 
 def _is_visible(change: TrafficChange) -> bool:
@@ -157,8 +157,8 @@ def _is_visible(change: TrafficChange) -> bool:
     return before != after
 
 
-def _finding(frontend: Frontend, found: set[str]) -> Finding:
-    if not found & {DROPPED, REJECTED}:
+def _finding(frontend: Frontend, found: set[Effect]) -> Finding:
+    if not found & STOPS:
         return TRAFFIC.finding(f"Connections to the {frontend.kind} are treated differently: "
                                f"{', '.join(sorted(found))}")
     finding = FIREWALL.finding(f"A firewall in iptables drops connections to the {frontend.kind}, which kube-proxy "

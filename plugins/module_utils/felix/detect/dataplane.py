@@ -10,7 +10,7 @@ setting is Enabled or Disabled. Auto decides only for a node about which nothing
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
 from ...netfilter.errors import BackendError
@@ -29,6 +29,7 @@ from .rules_on_node import Presence, in_iptables, in_nftables
 from .sources import Setting
 
 _RULES = "rules on the node"
+_DEFAULT = Setting(IPTABLES, "default")
 _FIXED = {"enabled": NFTABLES, "disabled": IPTABLES}
 
 
@@ -47,8 +48,19 @@ class Clues(NamedTuple):
 def detect_dataplane(options: CalicoOptions, context: RunContext, clues: Clues) -> Setting:
     """Return ``iptables`` or ``nftables``, and the reason. Raises ``NetfilterError``."""
     if not options.version.has_nftables:
-        return Setting(IPTABLES, "default")
-    return next(filter(None, _by_priority(options, context, clues)), Setting(IPTABLES, "default"))
+        return _DEFAULT
+    node, (mode, source) = context.node, clues.mode
+    is_running = bool(node.programs(FELIX_PROGRAMS))
+    fixed = Setting(_FIXED[mode], source) if mode in _FIXED else None
+    if is_running and mode:
+        return fixed or _automatic(options, node, clues)
+    last = _last_applied(clues.earlier)
+    automatic = _automatic(options, node, clues) if mode or clues.knows_version or is_running else None
+    # Rules are read only if something points to nftables.
+    named = {setting.value for setting in (fixed, last, automatic) if setting}
+    if names.TABLE not in node.table_names() and NFTABLES not in named:
+        return _DEFAULT
+    return next(filter(None, _by_priority(context, clues, fixed, last, automatic)), _DEFAULT)
 
 
 def dataplane_with_rules(context: RunContext, absent: Sequence[ManagerRules]) -> str:
@@ -84,50 +96,53 @@ def observed_dataplane(absent_rules: Callable[[str], ManagerRules], options: Cal
     return {"dataplane": (" and ".join(before), options.dataplane)}
 
 
-def _by_priority(options: CalicoOptions, context: RunContext, clues: Clues) -> Iterator[Setting | None]:
-    """Yield what each source says, or None. Rules are read only if they are needed."""
-    node, (mode, source) = context.node, clues.mode
-    is_running = bool(node.programs(FELIX_PROGRAMS))
-    fixed = Setting(_FIXED[mode], source) if mode in _FIXED else None
-    if is_running and mode:
-        yield fixed or _automatic(options, node, clues)
-    applied = clues.earlier.params.get("dataplane")
-    last = Setting(NFTABLES if applied == NFTABLES else IPTABLES, "last-applied configuration") if applied else None
-    default = _automatic(options, node, clues) if mode or clues.knows_version or is_running else None
-    if names.TABLE not in node.table_names() and not any(
-            setting and setting.value == NFTABLES for setting in (fixed, last, default)):
-        return
-    present = {IPTABLES: in_iptables(context, clues.absent), NFTABLES: in_nftables(node, clues.absent)}
-    of_felix = _only(name for name, presence in present.items() if presence.of_felix) or _fitting_pods(present, node)
-    if is_running:
+def _last_applied(earlier: EarlierRuns) -> Setting | None:
+    applied = earlier.params.get("dataplane")
+    return Setting(NFTABLES if applied == NFTABLES else IPTABLES, "last-applied configuration") if applied else None
+
+
+def _by_priority(context: RunContext, clues: Clues, fixed: Setting | None, last: Setting | None,
+                 automatic: Setting | None) -> Iterator[Setting | None]:
+    """Yield what each source says, or None. The arguments: Enabled or Disabled, the last run, and Auto."""
+    node = context.node
+    iptables, nftables = in_iptables(context, clues.absent), in_nftables(node, clues.absent)
+    of_felix = _only(iptables.of_felix, nftables.of_felix) or _fitting_pods(iptables, nftables, node)
+    if node.programs(FELIX_PROGRAMS):
         # The setting that has moved Felix may not be in the input.
-        yield of_felix or (default if clues.knows_version else None)
-        yield Setting(NFTABLES, _RULES) if names.TABLE in node.table_names() else None
+        yield of_felix
+        if clues.knows_version:
+            yield automatic
+        if names.TABLE in node.table_names():
+            yield Setting(NFTABLES, _RULES)
     if fixed and (of_felix is None or of_felix.value == fixed.value):
         yield fixed
-    yield _only(name for name, presence in present.items() if presence.of_module)
-    yield from (last, of_felix, _only(name for name, presence in present.items() if presence.of_calico), default)
+    yield _only(iptables.of_module, nftables.of_module)
+    yield from (last, of_felix, _only(iptables.of_calico, nftables.of_calico), automatic)
 
 
-def _only(dataplanes: Iterable[str]) -> Setting | None:
+def _only(is_in_iptables: bool, is_in_nftables: bool) -> Setting | None:
     """Return the dataplane that has some kind of rules, unless both or none have them."""
-    candidates = list(dataplanes)
-    return Setting(candidates[0], _RULES) if len(candidates) == 1 else None
+    if is_in_iptables == is_in_nftables:
+        return None
+    return Setting(IPTABLES if is_in_iptables else NFTABLES, _RULES)
 
 
-def _fitting_pods(present: Mapping[str, Presence], node: NodeState) -> Setting | None:
+def _fitting_pods(iptables: Presence, nftables: Presence, node: NodeState) -> Setting | None:
     """Return the dataplane whose chains fit the present pods better. Up to 3.31, Felix leaves its old rules behind."""
-    interfaces = {*node.interfaces(), *node.link_addresses()} if any(
-        presence.interfaces for presence in present.values()) else set()
-    fit = {name: len(presence.interfaces & interfaces) - len(presence.interfaces - interfaces)
-           for name, presence in present.items() if presence.of_calico}
-    return _only(name for name in fit if interfaces and fit[name] == max(fit.values()))
+    interfaces = {*node.interfaces(), *node.link_addresses()} if iptables.interfaces or nftables.interfaces else set()
+    if not interfaces:
+        return None
+    if not (iptables.of_calico and nftables.of_calico):
+        return _only(iptables.of_calico, nftables.of_calico)
+    iptables_fit, nftables_fit = (len(presence.interfaces & interfaces) - len(presence.interfaces - interfaces)
+                                  for presence in (iptables, nftables))
+    return _only(iptables_fit >= nftables_fit, nftables_fit >= iptables_fit)
 
 
 def _automatic(options: CalicoOptions, node: NodeState, clues: Clues) -> Setting:
     """Return what Felix selects if NFTablesMode is neither Enabled nor Disabled."""
     if not options.version.follows_kube_proxy:
-        return Setting(IPTABLES, "default")
+        return _DEFAULT
     if options.kube_proxy_mode and not node.programs(FELIX_PROGRAMS):
         is_nftables = options.kube_proxy_mode == NFTABLES
     else:

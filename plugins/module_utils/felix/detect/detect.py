@@ -10,8 +10,8 @@ Felix's default.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple, TypeVar
 
 from ...cluster.input import cluster_objects, node_name_of, objects_by_kind
 from ...cluster.own_node import find_own_node
@@ -26,9 +26,8 @@ from ...reconcile.definition import Detection, EarlierRuns
 from .. import names
 from ..desired import ManagerRules
 from ..ip_pools import read_pools
-from ..options import BPF, METADATA_ADDRESS, METADATA_PORT, NFTABLES, CalicoOptions, FloatingIPOptions
-from ..parameter import Sign
-from ..unread import has_rule, options_set_by_task, refuse_lost_options
+from ..options import BPF, METADATA_ADDRESS, METADATA_PORT, NFTABLES, CalicoOptions
+from ..unread import options_set_by_task, refuse_lost_options
 from ..versions import NEWEST, calico_version, supported_version
 from .dataplane import Clues, dataplane_with_rules, detect_dataplane
 from .newer import with_newer_version
@@ -45,46 +44,62 @@ _BPF_WITH_NFTABLES = ("Felix uses eBPF together with nftables. Its rules are in 
 _Options = TypeVar("_Options", bound=CalicoOptions)
 
 
+class Adjustment(NamedTuple):
+    """What one module adds to the detection that all modules share."""
+
+    #: They replace the detected settings of the same options.
+    settings: Mapping[str, Setting] = {}
+    #: See ``Detection.explicit``.
+    explicit: Sequence[str] = ()
+    warnings: Sequence[str] = ()
+
+
+#: Return the adjustment of a module, given the detected settings.
+Adjust = Callable[[_Options, Mapping[str, Setting], RunContext, EarlierRuns], Adjustment]
+
+
 def detect(absent_rules: Callable[[str], ManagerRules], options: _Options, context: RunContext, earlier: EarlierRuns,
-           objects: Sequence[Any] | None = None) -> Detection[_Options]:
+           objects: Sequence[Any] | None = None, adjust: Adjust[_Options] | None = None) -> Detection[_Options]:
     """Detect the options that have no value. Raises ``ValueError`` and ``NetfilterError``."""
     absent = [absent_rules(family) for family in FAMILIES]
     if not options.has_desired_state:
         if "dataplane" in options.unset:
             options = options.with_detected({"dataplane": dataplane_with_rules(context, absent)})
         return Detection(options, table=_table(options))
+
+    node = context.node
     warnings: list[str] = []
-    node, on_node = context.node, options.state == "present" and not options.saves
-    felix = node.programs(FELIX_PROGRAMS)
-    local = node.read(LOCAL_SOURCES)
+    has_felix, local = bool(node.programs(FELIX_PROGRAMS)), node.read(LOCAL_SOURCES)
     objects = cluster_objects(options, objects, warnings)
     node_name = node_name_of(options.node_name or Configuration(local, warnings).read("felixhostname").value
                              or node.hostname())
     node_name, is_node, objects = find_own_node(node_name, options, objects, warnings)
-    configuration = Configuration([*local, *of_cluster(objects or (), node_name, warnings)], warnings)
-    found = _version_and_dataplane(options, context, configuration, earlier, absent, warnings)
-    options = options.with_detected({name: setting.value for name, setting in found.items()})
-    if reason := _reason_not_to_compare(options, node, "dataplane" in found, bool(absent[0].owned_sets)):
+    known_objects = objects or ()
+    configuration = Configuration([*local, *of_cluster(known_objects, node_name, warnings)], warnings)
+
+    settings = _version_and_dataplane(options, context, configuration, earlier, absent, warnings)
+    options = options.with_detected(_values(settings))
+    if reason := _reason_not_to_compare(options, node, "dataplane" in settings, bool(absent[0].owned_sets)):
         return Detection(options, not_compared=reason, is_node=is_node)
-    found.update(_settings(options, configuration, node, warnings))
-    if options.nftables and not felix and "families" in found and found["families"].source == "default":
-        found["families"] = _families_of_table(node, objects or ()) or found["families"]
-    is_enabled = isinstance(options, FloatingIPOptions) and (
-        found["enabled"].value if "enabled" in found else options.enabled)
-    if "enabled" in found and not is_enabled and on_node and options.exclusive and (options.takeover or not felix):
-        found["enabled"] = _keep_floating_ips(found["enabled"], options, context, earlier, warnings)
-    explicit = [*(["enabled"] if is_enabled else ()), *options_set_by_task(options)]
-    if options.cluster is not None and options.exclusive:
-        # An option that a task has set may be reset. But ``enabled`` is also explicit if an object has set it.
-        refuse_lost_options(options, context, objects or (), [
-            name for name, setting in found.items()
-            if setting.source == "default" and (name == "enabled" or name not in earlier.explicit)])
-    values = {name: setting.value for name, setting in found.items()}
-    detection = Detection(options.with_detected({"node_name": node_name, **values}),
-                          {name: setting._asdict() for name, setting in found.items()}, warnings, objects=objects,
-                          table=_table(options), explicit=explicit, is_node=is_node)
-    return with_newer_version(detection, configuration.read("calicoversion").value or "", bool(felix),
-                              bool(earlier.params))
+
+    settings.update(_settings(options, configuration, node, warnings))
+    if options.nftables and not has_felix and "families" in settings:
+        settings["families"] = _families_of_table(settings["families"], node, known_objects)
+    adjustment = adjust(options, settings, context, earlier) if adjust else Adjustment()
+    settings.update(adjustment.settings)
+    warnings += adjustment.warnings
+    defaulted = [name for name, setting in settings.items() if setting.source == "default"]
+    refuse_lost_options(options, context, known_objects, defaulted, earlier)
+
+    detection = Detection(options.with_detected({"node_name": node_name, **_values(settings)}),
+                          {name: setting._asdict() for name, setting in settings.items()}, warnings, objects=objects,
+                          table=_table(options), explicit=[*adjustment.explicit, *options_set_by_task(options)],
+                          is_node=is_node)
+    return with_newer_version(detection, configuration.read("calicoversion").value, has_felix, bool(earlier.params))
+
+
+def _values(settings: Mapping[str, Setting]) -> dict[str, Any]:
+    return {name: setting.value for name, setting in settings.items()}
 
 
 def _table(options: CalicoOptions) -> str:
@@ -124,30 +139,15 @@ def _reason_not_to_compare(options: CalicoOptions, node: NodeState, is_detected:
     return ""
 
 
-def _families_of_table(node: NodeState, objects: Sequence[Any]) -> Setting | None:
-    """Return IPv4 if Felix has written no table for IPv6, and the cluster has pools only in IPv4.
+def _families_of_table(configured: Setting, node: NodeState, objects: Sequence[Any]) -> Setting:
+    """Return IPv4 in place of the default if Felix has no table for IPv6, and the cluster has pools only in IPv4.
 
     Calico's manifest turns IPv6 off in Felix's environment, which is unknown without the process.
     """
-    if f"ip6 {names.TABLE}" in node.all_tables() or not in_nftables(node).of_felix:
-        return None
+    if configured.source != "default" or f"ip6 {names.TABLE}" in node.all_tables() or not in_nftables(node).of_felix:
+        return configured
     families = {pool.network.family for pool in read_pools(objects_by_kind(objects, ("IPPool",))["IPPool"])[0]}
-    return Setting([IPV4], "no chain and no pool in IPv6") if families == {IPV4} else None
-
-
-def _keep_floating_ips(disabled: Setting, options: CalicoOptions, context: RunContext, earlier: EarlierRuns,
-                       warnings: list[str]) -> Setting:
-    """Keep floating IPs enabled on a node that already has them, until a task sets ``enabled``."""
-    if earlier.params.get("enabled"):
-        source = "last-applied configuration"
-    elif "enabled" not in earlier.explicit and not earlier.params and disabled.source == "default" and has_rule(
-            options, context, Sign(names.FIP_DNAT)):
-        source = "rules on the node"
-    else:
-        return disabled
-    warnings.append(f"enabled: Felix's setting floatingIPs is Disabled ({disabled.source}), but this node keeps its "
-                    f"floating IPs ({source}). Set enabled: true to confirm that, or false to remove them")
-    return Setting(True, source)
+    return Setting([IPV4], "no chain and no pool in IPv6") if families == {IPV4} else configured
 
 
 def _settings(options: CalicoOptions, configuration: Configuration, node: NodeState,

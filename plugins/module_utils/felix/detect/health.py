@@ -7,17 +7,18 @@ from __future__ import annotations
 
 import re
 import socket
-import time
 from collections.abc import Sequence
 from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
+from ...node_state.local_http import http_get
 from ...node_state.part import Part
 from ...node_state.state import NodeState
 from .sources import Configuration, configuration_of
 
 READY, NOT_READY, SILENT, CLOSED = "ready", "not ready", "silent", "closed"
+_OUTCOMES = {200: READY, 204: READY, 503: NOT_READY}
 #: Where Felix answers, by the parameter healthHost.
 _LOOPBACK = {"localhost": ("127.0.0.1", "::1"), "": ("127.0.0.1",), "0.0.0.0": ("127.0.0.1",),
              "127.0.0.1": ("127.0.0.1",), "::": ("::1",), "::1": ("::1",)}
@@ -54,25 +55,12 @@ def _ask(node: NodeState, configuration: Configuration) -> Health:
         return Health()
     port, addresses = configuration.read("healthport").value, _LOOPBACK.get(configuration.read("healthhost").value, ())
     for address in addresses if port else ():
-        try:
-            response = _get(address, port)
-        except socket.timeout:
+        status, body, error = http_get(address, port, "/readiness", _TIMEOUT_SECONDS, _MAX_BYTES)
+        if isinstance(error, socket.timeout):
             return Health(SILENT, port)
-        except OSError:
-            continue
-        outcome = {"200": READY, "204": READY, "503": NOT_READY}.get(response.partition(" ")[2][:3], "")
-        return Health(outcome, port, _failing(response)[:5])
+        if error is None:
+            return Health(_OUTCOMES.get(status, ""), port, _failing(body.decode("utf-8", "replace"))[:5])
     return Health(CLOSED if addresses and port else "", port)
-
-
-def _get(address: str, port: int) -> str:
-    """Return the beginning of the response. Raises ``OSError``."""
-    deadline, response = time.monotonic() + _TIMEOUT_SECONDS, b""
-    with socket.create_connection((address, port), _TIMEOUT_SECONDS) as connection:
-        connection.sendall(b"GET /readiness HTTP/1.0\r\nHost: localhost\r\n\r\n")
-        while len(response) < _MAX_BYTES and time.monotonic() < deadline and (data := connection.recv(_MAX_BYTES)):
-            response += data
-    return response.decode("utf-8", "replace")
 
 
 FELIX_HEALTH = Part("felix health", "health of Felix", read=_ask_as_started, from_json=lambda fields: Health(*fields),

@@ -1,63 +1,75 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Finds the entries that a node has, from its rules and from earlier runs.
+"""Finds the entries that a node has.
 
-The rules decide about all that they show, because Felix, a rollback or the node agent may have written them since the
-last run. An earlier run adds what rules cannot show, and what a flush has removed.
+The rules decide about all that they can show, because Felix may have written them since the last run. The record of
+that run stands in for a family that was flushed. Otherwise it adds only what leaves the rules as they are.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Callable, Sequence
 
-from .earlier import EarlierEntries
 from .kind import Contents, EntryKind, Options, with_entries
 from .listing import Listing, rendered_listing
 
 
-class ExistingEntries(NamedTuple):
-    """What a node has."""
-
-    contents: Contents
-    #: The families that the module manages there. Empty on a node that has nothing of it.
-    families: set[str]
-
-
-def existing_entries(kind: EntryKind[Options], listing: Listing, earlier_runs: Iterable[EarlierEntries[Options]],
-                     node_families: Sequence[str]) -> ExistingEntries:
-    """Return the entries of a node with this listing. ``earlier_runs``: the newest first."""
-    seen = kind.parse(listing)
-    outdated = []
-    for earlier in earlier_runs:
-        families = [family for family in earlier.families if family in node_families]
-        expected = listing_of(kind, earlier.options, earlier.contents, families)
-        shown = kind.parse(expected)
-        is_flushed = listing.lacks_part_of(expected)
-        if is_flushed and earlier.may_be_undone:
-            continue
-        if is_flushed or (shown == seen and expected.families == listing.families):
-            contents = Contents({**seen.entries, **earlier.contents.entries},
-                                {**seen.settings, **earlier.contents.settings})
-            return ExistingEntries(contents, listing.families.union(earlier.families))
-        outdated.append((earlier, shown))
-    for earlier, shown in outdated:
-        contents = Contents(_updated(earlier.contents.entries, shown.entries, seen.entries),
-                            _updated(earlier.contents.settings, shown.settings, seen.settings))
-        # An entry that was hidden must not appear because somebody has removed what hid it.
-        if kind.parse(listing_of(kind, earlier.options, contents, sorted(listing.families))) == seen:
-            return ExistingEntries(contents, listing.families)
-    return ExistingEntries(seen, listing.families)
-
-
-def listing_of(kind: EntryKind[Options], options: Options, contents: Contents, families: Sequence[str]) -> Listing:
+def listing_of(kind: EntryKind[Options], task: Options, families: Sequence[str], contents: Contents) -> Listing:
     """Return the listing of a node that has these contents. Settings that they lack have their defaults."""
-    options = with_entries(type(options)().with_detected(contents.settings), contents.entries)
+    options = with_entries(type(task)().with_detected(contents.settings), contents.entries)
     return rendered_listing([kind.rules(options, family) for family in families], options)
 
 
-def _updated(earlier: Mapping[str, Any], shown: Mapping[str, Any], seen: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the earlier values, with the changes from what their rules have shown to what the rules show now."""
-    unchanged = {key: value for key, value in earlier.items() if shown.get(key) == seen.get(key)}
-    return {**seen, **unchanged}
+def existing_entries(kind: EntryKind[Options], listing: Listing, recorded: Contents, recorded_listing: Listing,
+                     render: Callable[[Contents], Listing]) -> Contents:
+    """Return the entries and settings of a node.
+
+    ``recorded_listing``: the rules that the recorded run has written. ``render``: ``listing_of`` for this node.
+    """
+    listing = listing.with_flushed_parts(recorded_listing)
+    empty_parts = [key for key, lines in listing.parts.items() if not lines]
+
+    def shown_by(rules: Listing) -> Contents:
+        entries, settings = kind.parse(rules)
+        return Contents(entries, {"dataplane": rules.dataplane, **settings})
+
+    def appearance(rules: Listing) -> object:
+        # The eBPF dataplane has no sets. There, only a chain that is not empty shows that some pool masquerades.
+        return shown_by(rules), rules.families, [key for key in empty_parts if rules.parts.get(key)]
+
+    current = shown_by(listing)
+    # Rules that Felix has written can differ from ours for the same entries, for example by duplicates.
+    unchanged = (appearance(listing), appearance(render(current)))
+    return _with_fitting(current, _hidden_values(recorded, shown_by(recorded_listing), current),
+                         lambda contents: appearance(render(contents)) in unchanged)
+
+
+def _hidden_values(recorded: Contents, before: Contents, current: Contents) -> list[Contents]:
+    """Return each recorded entry and setting that the rules may hide.
+
+    ``before``: what the rules have shown after the recorded run. ``current``: what they show now.
+    """
+    entries = [Contents({key: items}) for key, items in recorded.entries.items()
+               if before.entries.get(key) == current.entries.get(key) != items]
+    # An empty chain of the eBPF dataplane looks like one of iptables.
+    settings = [Contents({}, {name: value}) for name, value in recorded.settings.items()
+                if before.settings.get(name) == current.settings.get(name) or name == "dataplane"]
+    # A chain that has lost its last rule shows no setting. These are last, because a hidden entry may have a rule.
+    vanished = [Contents({}, {name: value}) for name, value in recorded.settings.items()
+                if name in before.settings and name not in current.settings]
+    return [*settings, *entries, *vanished]
+
+
+def _with_fitting(contents: Contents, additions: Sequence[Contents], fits: Callable[[Contents], bool]) -> Contents:
+    """Return the contents with each of the additions that fits. Usually all do, so it halves the list if not."""
+    entries, settings = dict(contents.entries), dict(contents.settings)
+    for addition in additions:
+        entries.update(addition.entries)
+        settings.update(addition.settings)
+    if fits(Contents(entries, settings)):
+        return Contents(entries, settings)
+    if len(additions) < 2:
+        return contents
+    middle = len(additions) // 2
+    return _with_fitting(_with_fitting(contents, additions[:middle], fits), additions[middle:], fits)

@@ -20,16 +20,19 @@ from ..detect.rules_on_node import nftables_tables, table_error
 from ..iptables.rules import IptablesSyntax, split_id
 from ..nftables.rules import NftablesSyntax
 from ..nftables.state import render_part
-from ..options import CalicoOptions
+from ..options import IPTABLES, NFTABLES, CalicoOptions
 from ..shared_chains import METADATA_SERVER
 
 _METADATA_ADDRESS = METADATA_SERVER.partition("/")[0]
-_SET_IDS = (names.MASQ_POOLS, names.NETWORK_POOLS, names.ALL_POOLS, names.ALL_HOSTS)
+_POOL_SET_IDS = (names.MASQ_POOLS, names.NETWORK_POOLS, names.ALL_POOLS)
+_SET_IDS = (*_POOL_SET_IDS, names.ALL_HOSTS)
 
 
 class Listing(NamedTuple):
-    """What one module has in one dataplane. It is false if the module has no chain there."""
+    """What one module has in one dataplane. A flushed family has no chains, but it may still have sets."""
 
+    #: ``iptables`` or ``nftables``.
+    dataplane: str
     #: The rules of each chain without their ids, and the members of each set, by family and by name or id of the set.
     parts: Mapping[tuple[str, str], Sequence[str]] = {}
     #: The size of the ipsets; 0 if there are none.
@@ -37,13 +40,15 @@ class Listing(NamedTuple):
     #: Whether another rule is in front of a jump that ``insert_mode: insert`` would put first.
     is_appended: bool = False
 
-    def __bool__(self) -> bool:
-        return bool(self.parts)
-
     @property
     def families(self) -> set[str]:
-        """The families in which the module has chains."""
+        """The families in which the module has chains or sets."""
         return {family for family, _name in self.parts}
+
+    @property
+    def families_with_chains(self) -> set[str]:
+        """The families in which the module has chains."""
+        return {family for family, name in self.parts if name not in _SET_IDS}
 
     def has(self, name: str) -> bool:
         """Return whether a chain or set exists in any family."""
@@ -53,9 +58,12 @@ class Listing(NamedTuple):
         """Return the rules of a chain, or the members of a set, in all families."""
         return [line for family in FAMILIES for line in self.parts.get((family, name), ())]
 
-    def lacks_part_of(self, expected: Listing) -> bool:
-        """Return whether a chain or set is missing or empty that should not be, as after a flush."""
-        return any(key not in self.parts or (lines and not self.parts[key]) for key, lines in expected.parts.items())
+    def with_flushed_parts(self, earlier: Listing) -> Listing:
+        """Return the listing with what an earlier one has in each family without chains. Sets that are left stay."""
+        families, unflushed = self.families, self.families_with_chains
+        flushed = {(family, name): lines for (family, name), lines in earlier.parts.items()
+                   if family not in families or (family not in unflushed and name not in _SET_IDS and lines)}
+        return self._replace(parts={**flushed, **self.parts}, set_size=self.set_size if families else earlier.set_size)
 
 
 def rendered_listing(states: Iterable[ManagerRules], options: CalicoOptions) -> Listing:
@@ -75,14 +83,14 @@ def rendered_listing(states: Iterable[ManagerRules], options: CalicoOptions) -> 
             sets = {addresses.name: list(addresses.members) for addresses in rules.sets}
             set_size = rules.sets[0].max_size if rules.sets else set_size
         parts.update(_owned_parts(rules, chains, sets))
-    return Listing(parts, set_size)
+    return Listing(NFTABLES if options.nftables else IPTABLES, parts, set_size)
 
 
 def nftables_listing(context: RunContext, absent: Sequence[ManagerRules]) -> Listing:
     """Return what the tables ``calico`` have. ``absent``: the absent state of the module in each family."""
     parts: dict[tuple[str, str], Sequence[str]] = {}
     if names.TABLE not in context.node.table_names() or table_error(context.node):
-        return Listing()
+        return Listing(NFTABLES)
     for rules in absent:
         for table in nftables_tables(context.node, [rules.family]):
             prefix = names.nft_chain(rules.table, "")
@@ -91,7 +99,7 @@ def nftables_listing(context: RunContext, absent: Sequence[ManagerRules]) -> Lis
                       for name in (*rules.owned_chains, *rules.shared) if prefix + name in table.chains}
             parts.update(_owned_parts(rules, chains, {name: list(content.elements)
                                                       for name, content in table.sets.items()}))
-    return Listing(parts)
+    return Listing(NFTABLES, parts)
 
 
 def iptables_listing(context: RunContext, absent: Sequence[ManagerRules]) -> Listing:
@@ -100,8 +108,6 @@ def iptables_listing(context: RunContext, absent: Sequence[ManagerRules]) -> Lis
     set_size, is_appended = 0, False
     for rules in absent:
         chains = _iptables_chains(context, rules)
-        if not chains:
-            continue
         sets = context.node.sets(sorted(rules.owned_sets), needed=False) if rules.owned_sets else {}
         without_ids = {name: [split_id(rule)[0] for rule in chains[name]]
                        for name in (*rules.owned_chains, *rules.shared) if name in chains}
@@ -111,7 +117,7 @@ def iptables_listing(context: RunContext, absent: Sequence[ManagerRules]) -> Lis
         for shared in rules.shared.keys() - {names.POSTROUTING}:
             if shared in list(map(target_of, chains.get(names.parent_of(shared), ())))[1:]:
                 is_appended = True
-    return Listing(parts, set_size, is_appended)
+    return Listing(IPTABLES, parts, set_size, is_appended)
 
 
 def _iptables_chains(context: RunContext, absent: ManagerRules) -> Mapping[str, Sequence[str]]:
@@ -122,23 +128,33 @@ def _iptables_chains(context: RunContext, absent: ManagerRules) -> Mapping[str, 
         tables = [dumps[name].tables[absent.table].chains for name in sorted(dumps, key=backend.__ne__)
                   if absent.table in dumps[name].tables]
         # The other backend may have empty chains that are left over.
-        return max((chains for chains in tables if not absent.owned_chains.isdisjoint(chains)), default={},
+        return max((chains for chains in tables if _has_chains(absent, chains)), default={},
                    key=lambda chains: any(map(chains.get, absent.owned_chains)))
     return {}
 
 
+def _has_chains(rules: ManagerRules, chains: Mapping[str, Sequence[str]]) -> bool:
+    """Return whether one of the module's chains has a rule or a jump.
+
+    When Felix deletes the last entry, the jump to the empty chain stays. A flush such as ``iptables -F`` removes both.
+    """
+    jumps = [rule for shared in rules.shared for rule in chains.get(shared, ())]
+    return any(chains[name] or any(name in rule for rule in jumps) for name in rules.owned_chains if name in chains)
+
+
 def _owned_parts(rules: ManagerRules, chains: Mapping[str, Sequence[str]],
                  sets: Mapping[str, Sequence[str]]) -> dict[tuple[str, str], Sequence[str]]:
-    """Return the module's chains and sets, and its rule for the metadata server; nothing if it has no chain."""
-    parts = {name: chains[name] for name in rules.owned_chains if name in chains}
-    if not parts:
-        return {}
-    if names.PREROUTING in rules.shared:
-        metadata = [rule for rule in chains.get(names.PREROUTING, ()) if _METADATA_ADDRESS in rule]
-        if metadata:
-            parts[names.PREROUTING] = metadata
+    """Return the module's chains and sets, and its rule for the metadata server. After a flush, only its sets."""
+    parts: dict[str, Sequence[str]] = {}
     for set_id in _SET_IDS:
         name = names.set_name(rules.family, set_id)
         if name in sets and name in rules.owned_sets:
             parts[set_id] = sorted(sets[name])
+    if _has_chains(rules, chains):
+        parts.update({name: chains[name] for name in rules.owned_chains if name in chains})
+        metadata = [rule for rule in chains.get(names.PREROUTING, ()) if _METADATA_ADDRESS in rule]
+        if metadata and names.PREROUTING in rules.shared:
+            parts[names.PREROUTING] = metadata
+    elif not any(map(parts.get, _POOL_SET_IDS)):
+        return {}
     return {(rules.family, name): lines for name, lines in parts.items()}

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -19,11 +19,10 @@ from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from .. import names
 from ..desired import ManagerRules
-from ..detect.detect import detect
-from ..options import APPEND, BPF, IPTABLES, NFTABLES
-from .earlier import earlier_entries, record_entries
-from .existing import ExistingEntries, existing_entries, listing_of
-from .kind import Entries, EntryKind, Options, family_of_key, of_families, with_entries
+from ..options import APPEND, IPTABLES, NFTABLES
+from .earlier import RecordedEntries, new_record, recorded_entries
+from .existing import existing_entries, listing_of
+from .kind import Contents, Entries, EntryKind, Options, family_of_key, of_families, with_entries
 from .listing import Listing, iptables_listing, nftables_listing
 
 _KEPT = "other entries on the node"
@@ -33,29 +32,30 @@ _WEAK_SOURCES = ("default", "rules on the node", "last-applied configuration")
 
 def with_single_entries(module: ModuleDefinition[Options], kind: EntryKind[Options]) -> ModuleDefinition[Options]:
     """Return the definition for a task. Audits and the node agent always have all entries, and do not import this."""
-    return replace(module, detect=_EntryDetector(module.name, kind))
+    return replace(module, detect=_EntryDetector(module, kind))
 
 
 @dataclass(frozen=True)
 class _EntryDetector(Generic[Options]):
     """The detection step of a module that has entries."""
 
-    module: str
+    module: ModuleDefinition[Options]
     kind: EntryKind[Options]
 
     def __call__(self, task: Options, context: RunContext, earlier: EarlierRuns,
                  objects: Sequence[Any] | None = None) -> Detection[Options]:
         """Detect the options, and the entries that the task does not name. See ``ModuleDefinition.detect``."""
-        detection = detect(self.kind.absent, task, context, earlier, objects)
+        detection = self.module.detect(task, context, earlier, objects)
         if detection.not_compared or task.state not in ("present", "absent"):
             return replace(detection, params=replace(detection.params, exclusive=True))
         if not task.exclusive:
             detection = self._with_other_entries(task, detection, context, earlier)
         elif task.state == "absent":
             detection = replace(detection, warnings=self._unnamed_removals(detection.params, context))
-        families = [family for family in context.families() if family in (detection.params.families or FAMILIES)]
-        return replace(detection, record=partial(record_entries, self.module, self.kind, detection.params,
-                                                 detection.objects or (), families, bool(earlier.stored)))
+        run_families = context.with_options(detection.run_options).families()
+        families = [family for family in run_families if family in (detection.params.families or FAMILIES)]
+        return replace(detection, record=partial(new_record, self.kind, detection.params, detection.objects or (),
+                                                 families, earlier))
 
     def _with_other_entries(self, task: Options, detection: Detection[Options], context: RunContext,
                             earlier: EarlierRuns) -> Detection[Options]:
@@ -63,59 +63,67 @@ class _EntryDetector(Generic[Options]):
         warnings: list[str] = []
         named, own_settings = self.kind.read(options, objects, warnings)
         named = _of_managed_families(named, options, warnings)
-        existing = self._existing(task, detection, context, earlier)
-        if task.removes_entries and not existing.families:
+        recorded = recorded_entries(self.kind, task, earlier)
+        listing = self._listing(task, detection, context, earlier, recorded)
+        node_families = listing.families.union(recorded.families)
+        if task.removes_entries and not node_families:
             # The rules for an empty list would add chains to this node.
-            context.options = replace(context.options, state="absent")
-            return replace(detection, params=replace(options, state="absent"),
+            return replace(detection, params=replace(options, state="absent"), run_options={"state": "absent"},
                            warnings=[*detection.warnings, *warnings])
+        existing = self._existing(detection, listing, recorded, context.node.families())
+        warnings += _outdated_entries(recorded.contents.entries, existing.entries, named)
         if task.removes_entries:
-            entries = self._without(existing.contents.entries, named, warnings)
+            entries = self._without(existing.entries, named, warnings)
         else:
-            entries = {**existing.contents.entries, **named}
-        detected = dict(detection.detected or {})
+            entries = {**existing.entries, **named}
         options = options.with_detected(own_settings)
-        settings = _inherited(existing.contents.settings, options, detected)
-        if existing.families:
-            families = existing.families.union(task.families or (), map(family_of_key, entries))
+        detected = detection.detected or {}
+        settings = _inherited(existing.settings, options, detected)
+        if node_families:
+            families = node_families.union(task.families or (), map(family_of_key, entries))
             settings["families"] = None if families.issuperset(context.node.families()) else sorted(families)
-        detected.update({name: {"value": value, "source": _KEPT} for name, value in settings.items()
-                         if name in detected and detected[name]["value"] != value})
         options = with_entries(options.with_detected({**settings, **self.kind.beside(options, objects, entries)}),
                                entries)
-        if existing.families:
-            context.options = replace(context.options, families=options.families, backend=options.backend)
         if task.remember and earlier.stored.get("cluster"):
             warnings.append("exclusive: a list of all entries replaces the cluster file in the last-applied "
                             "configuration of this module. Such a list does not follow the cluster")
         # Tasks that set different options must not keep changing the stored configuration.
-        return replace(detection, params=options, detected=detected, table=names.TABLE if options.nftables else "",
-                       warnings=[*detection.warnings, *warnings], explicit={*detection.explicit, *earlier.explicit})
+        return replace(detection, params=options, detected=_with_kept(detected, settings),
+                       table=names.TABLE if options.nftables else "", warnings=[*detection.warnings, *warnings],
+                       explicit={*detection.explicit, *earlier.explicit},
+                       run_options={name: settings[name] for name in settings.keys() & {"families", "backend"}},
+                       changes_entries=entries != existing.entries)
 
-    def _existing(self, task: Options, detection: Detection[Options], context: RunContext,
-                  earlier: EarlierRuns) -> ExistingEntries:
-        """Return what the node has. Raises ``ValueError`` if it has rules whose entries are unknown."""
+    def _listing(self, task: Options, detection: Detection[Options], context: RunContext, earlier: EarlierRuns,
+                 recorded: RecordedEntries) -> Listing:
+        """Return what the module has in the dataplane that the node uses."""
         absent = [self.kind.absent(family) for family in FAMILIES]
-        listings = {IPTABLES: iptables_listing(context, absent), NFTABLES: nftables_listing(context, absent)}
-        dataplane = NFTABLES if listings[NFTABLES] else IPTABLES
-        if all(listings.values()):
+        iptables, nftables = iptables_listing(context, absent), nftables_listing(context, absent)
+        if iptables.families_with_chains and nftables.families_with_chains:
             # One of them is left over. The task may name that one, to switch back to it.
             undecided = replace(task, dataplane=IPTABLES, unset=task.unset | {"dataplane"})
-            in_use = detect(self.kind.absent, undecided, context, earlier, detection.objects)
-            dataplane = NFTABLES if in_use.params.nftables else IPTABLES
-        listing = listings[dataplane]
-        earlier_runs = () if task.saves else earlier_entries(self.module, self.kind, task, earlier.stored)
-        contents, families = existing_entries(self.kind, listing, earlier_runs, context.node.families())
-        settings = dict(contents.settings)
-        if listing and settings.get("dataplane") != BPF:
-            settings["dataplane"] = dataplane
+            is_nftables = self.module.detect(undecided, context, earlier, detection.objects).params.nftables
+        elif iptables.families_with_chains or nftables.families_with_chains:
+            is_nftables = bool(nftables.families_with_chains)
+        else:
+            is_nftables = recorded.contents.settings.get("dataplane", detection.params.dataplane) == NFTABLES
+        return nftables if is_nftables else iptables
+
+    def _existing(self, detection: Detection[Options], listing: Listing, recorded: RecordedEntries,
+                  enabled_families: Sequence[str]) -> Contents:
+        """Return what the node has. Raises ``ValueError`` if it has rules whose entries are unknown."""
+        families = [family for family in recorded.families if family in enabled_families]
+        if not families and not listing.parts:
+            return Contents({})
+        recorded_listing = listing_of(self.kind, detection.params, families, recorded.contents)
+        render = partial(listing_of, self.kind, detection.params, sorted(listing.families.union(families)))
+        contents = existing_entries(self.kind, listing, recorded.contents, recorded_listing, render)
         if listing.is_appended:
-            settings.setdefault("insert_mode", APPEND)
-        contents = contents._replace(settings=settings)
+            contents = contents._replace(settings={"insert_mode": APPEND, **contents.settings})
         # A run keeps what a newer Felix has added.
         if detection.newer is None:
-            _check_rules_are_explained(listing, listing_of(self.kind, task, contents, sorted(listing.families)), absent)
-        return ExistingEntries(contents, families)
+            _check_rules_are_explained(listing, render(contents), recorded_listing, map(self.kind.absent, FAMILIES))
+        return contents
 
     def _without(self, entries: Entries, named: Entries, warnings: list[str]) -> Entries:
         remaining = {key: [item for item in items if not any(self.kind.is_same(item, removed)
@@ -166,11 +174,30 @@ def _inherited(settings: Mapping[str, Any], options: Options,
     return inherited
 
 
-def _check_rules_are_explained(listing: Listing, rendered: Listing, absent: Sequence[ManagerRules]) -> None:
+def _with_kept(detected: Mapping[str, Mapping[str, Any]], settings: Mapping[str, Any]) -> dict[str, Mapping[str, Any]]:
+    """Return the result ``detected`` with the node's settings, where they differ."""
+    return {**detected, **{name: {"value": value, "source": _KEPT} for name, value in settings.items()
+                           if name in detected and detected[name]["value"] != value}}
+
+
+def _outdated_entries(recorded: Entries, existing: Entries, named: Entries) -> list[str]:
+    """Return a warning if the node has lost or changed entries of the last run that the task does not name."""
+    keys = sorted(key for key, items in recorded.items() if existing.get(key) != items and key not in named)
+    if not keys:
+        return []
+    return [f"exclusive: another program has removed or changed {first_names(keys)} since the last run of this module. "
+            "This task does not undo that. To restore an entry, name it in a task"]
+
+
+def _check_rules_are_explained(listing: Listing, rendered: Listing, recorded: Listing,
+                               absent: Iterable[ManagerRules]) -> None:
     """Raise ``ValueError`` if a chain has more rules than the known entries give. The run would remove them."""
     for rules in absent:
         for chain in sorted(rules.owned_chains):
-            current, explained = (set(source.parts.get((rules.family, chain), ())) for source in (listing, rendered))
+            current, explained, earlier = (set(source.parts.get((rules.family, chain), ()))
+                                           for source in (listing, rendered, recorded))
+            # The rest of an entry that another program has removed in part is no unknown rule.
+            current -= earlier - explained
             # Versions of the tools print some rules differently, so a different text alone proves nothing.
             if len(current) > len(explained):
                 raise ValueError(f"exclusive: the {rules.family} chain {chain} has a rule that belongs to no known "

@@ -51,14 +51,16 @@ def _read(options: FloatingIPOptions, objects: Sequence[Any], warnings: list[str
 
 def _parse(listing: Listing) -> Contents:
     snat_rules = [match for match in map(_hairpin, listing.lines(names.FIP_SNAT)) if match]
-    mappings = {**{match[2]: match[1] for match in snat_rules}, **mappings_in(listing.lines(names.FIP_DNAT))}
+    settings = {}
+    if listing.has(names.FIP_SNAT) and not listing.has(names.FIP_DNAT):
+        settings["dataplane"] = BPF
+        mappings = {match[2]: match[1] for match in snat_rules}
+    else:
+        mappings = mappings_in(listing.lines(names.FIP_DNAT))
     entries: Entries = {}
     for pair in mappings.items():
         external, internal = (parse_address(address).text for address in pair)
         entries[external] = [{"external": external, "internal": internal, "endpoint": None}]
-    settings = {}
-    if listing.has(names.FIP_SNAT) and not listing.has(names.FIP_DNAT):
-        settings["dataplane"] = BPF
     if snat_rules and not any(_is_random(match.string) for match in snat_rules):
         settings["feature_detect_override"] = "SNATFullyRandom=false"
     for server in filter(None, map(_metadata_server, listing.lines(names.PREROUTING))):

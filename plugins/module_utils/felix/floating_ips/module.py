@@ -5,22 +5,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from itertools import chain
 from typing import Any
 
 from ...cluster.input import ClusterFile, inline_mistakes, node_name_of, objects_by_kind, read_input
 from ...cluster.kinds import WORKLOAD_KINDS
+from ...netfilter.kernel.programs import FELIX_PROGRAMS
 from ...reconcile.context import RunContext
-from ...reconcile.definition import Detection
+from ...reconcile.definition import Detection, EarlierRuns
 from ..definition import calico_module
 from ..desired import ManagerRules
+from ..detect.detect import Adjustment
+from ..detect.sources import Setting
 from ..module import Manager
-from ..names import FIP_SNAT
+from ..names import FIP_DNAT, FIP_SNAT
 from ..options import FloatingIPOptions
 from ..parameter import Sign
-from ..unread import refuse_loss
+from ..unread import has_rule, refuse_loss
 from .chains import absent_rules, desired_rules, stale_flows, stale_table_flows
 from .objects import node_address_warnings, read_endpoints, read_mappings
 
@@ -60,6 +63,28 @@ def _refuse_loss(options: FloatingIPOptions, objects: Sequence[Any], context: Ru
                     Sign(FIP_SNAT), "This run would remove all floating IPs of this node")
 
 
+def _keep_floating_ips(options: FloatingIPOptions, settings: Mapping[str, Setting], context: RunContext,
+                       earlier: EarlierRuns) -> Adjustment:
+    """Keep floating IPs enabled on a node that already has them, until a task sets ``enabled``."""
+    is_enabled, origin = settings.get("enabled", Setting(options.enabled, "task"))
+    if is_enabled:
+        return Adjustment(explicit=["enabled"])
+    replaces_rules = options.state == "present" and not options.saves and options.exclusive
+    is_beside_felix = not options.takeover and context.node.programs(FELIX_PROGRAMS)
+    if "enabled" not in settings or not replaces_rules or is_beside_felix:
+        return Adjustment()
+    is_first_run = not earlier.params and "enabled" not in earlier.explicit
+    if earlier.params.get("enabled"):
+        source = "last-applied configuration"
+    elif is_first_run and origin == "default" and has_rule(options, context, Sign(FIP_DNAT)):
+        source = "rules on the node"
+    else:
+        return Adjustment()
+    return Adjustment({"enabled": Setting(True, source)}, warnings=[
+        f"enabled: Felix's setting floatingIPs is Disabled ({origin}), but this node keeps its floating IPs "
+        f"({source}). Set enabled: true to confirm that, or false to remove them"])
+
+
 def needed_kinds(found: Detection[FloatingIPOptions], read: set[str], _context: RunContext) -> Iterator[str]:
     """Yield the kinds without which an audit has no verdict."""
     if found.params.enabled and read.isdisjoint(WORKLOAD_KINDS):
@@ -67,4 +92,4 @@ def needed_kinds(found: Detection[FloatingIPOptions], read: set[str], _context: 
 
 
 FLOATING_IP = calico_module(
-    "floating_ip", FloatingIPOptions, read_manager, absent_rules, needed_kinds=needed_kinds)
+    "floating_ip", FloatingIPOptions, read_manager, absent_rules, _keep_floating_ips, needed_kinds=needed_kinds)

@@ -56,6 +56,9 @@ def _parse(listing: Listing) -> Contents:
     destinations, sources = _members(listing, all_pools_id), _members(listing, names.MASQ_POOLS)
     pools = [Pool("", network, False) for network in destinations]
     for source in sources:
+        if listing.parts.get((source.family, names.NAT_OUTGOING)) == []:
+            # An empty chain masquerades nothing, whatever the set has.
+            continue
         # A set in nftables has only the outer one of two pools.
         is_destination = any(overlap(source, outer) and outer.length <= source.length for outer in destinations)
         if listing.set_size:

@@ -22,7 +22,7 @@ from ..ip_pools import read_pools
 from ..module import Manager
 from ..options import POOLS_AND_HOSTS, MasqueradeOptions
 from ..parameter import Sign
-from ..unread import has_rule, refuse_loss, set_members
+from ..unread import advice_for_last_entry, has_rule, refuse_loss, set_members
 from .chains import absent_rules, desired_rules
 from .objects import read_hosts
 
@@ -45,7 +45,7 @@ def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, cont
             host_objects = found["Node"]
             _refuse_loss_of_hosts(options, objects, context)
     if not pool_objects and not options.allow_empty and options.has_desired_state:
-        raise MissingKindError(source, _NO_MASQUERADING)
+        raise MissingKindError(source, _NO_MASQUERADING, advice_for_last_entry(options))
     pools, pool_warnings = read_pools(pool_objects)
     if not pools:
         refuse_loss(options, context, "pools", (), ("IPPool",), Sign(names.NAT_OUTGOING), _NO_MASQUERADING)

@@ -11,11 +11,12 @@ from contextlib import suppress
 from typing import Any
 
 from ...cluster.kept_fields import PROXY_CONFIG_KEY
+from ...cluster.lenient import value_at
 from ...cluster.reduce import is_proxy_config
 from ...netfilter.rules.addresses import parse_address, parse_network
-from ..options import IPTABLES, PRIMARY
+from ..options import IPTABLES, LOCALHOST_CIDRS, PRIMARY
 from ..versions import PROXY_VERSIONS
-from .configuration import LOCALHOST_CIDRS, gates_in_configuration, options_in_configuration
+from .configuration import gates_in_configuration, options_in_configuration
 from .sources import Source, source_with_version
 
 #: The names of the sources.
@@ -34,15 +35,15 @@ def add_cluster(rules: Sequence[Source], objects: Iterable[Any], node_name: str,
     configuration: dict[str, Any] = {}
     node: Any = None
     for item in objects:
-        kind, name = _field(item, "kind"), _field(item, "metadata", "name")
+        kind, name = value_at(item, "kind"), value_at(item, "metadata", "name")
         if kind == "Node" and name == node_name:
             node = item
         elif is_proxy_config(item):
             with suppress(ValueError, TypeError):
-                configuration = options_in_configuration(json.loads(_field(item, "data", PROXY_CONFIG_KEY)))
-    pod_cidrs = _field(node, "spec", "podCIDRs") or [_field(node, "spec", "podCIDR")]
-    info = _field(node, "status", "nodeInfo")
-    version = str(_field(info, "kubeProxyVersion") or _field(info, "kubeletVersion") or "")
+                configuration = options_in_configuration(json.loads(value_at(item, "data", PROXY_CONFIG_KEY)))
+    pod_cidrs = value_at(node, "spec", "podCIDRs") or [value_at(node, "spec", "podCIDR")]
+    info = value_at(node, "status", "nodeInfo")
+    version = str(value_at(info, "kubeProxyVersion") or value_at(info, "kubeletVersion") or "")
     of_node = source_with_version(NODE_OBJECT, {}, version, warnings)
     return [
         *(source._replace(options=_complete(source.options, configuration, pod_cidrs, implied)) for source in rules),
@@ -55,9 +56,9 @@ def add_cluster(rules: Sequence[Source], objects: Iterable[Any], node_name: str,
 def node_addresses(objects: Iterable[Any], node_name: str) -> list[str]:
     """Return the internal and external IPs of the Node object; none if there is no such Node."""
     for item in objects:
-        if _field(item, "kind") == "Node" and _field(item, "metadata", "name") == node_name:
-            return [str(_field(address, "address")) for address in _field(item, "status", "addresses") or ()
-                    if _field(address, "type") in ("InternalIP", "ExternalIP")]
+        if value_at(item, "kind") == "Node" and value_at(item, "metadata", "name") == node_name:
+            return [str(value_at(address, "address")) for address in value_at(item, "status", "addresses") or ()
+                    if value_at(address, "type") in ("InternalIP", "ExternalIP")]
     return []
 
 
@@ -65,8 +66,8 @@ def configured_mode(objects: Iterable[Any]) -> str:
     """Return the mode in the ConfigMap ``kube-system/kube-proxy``, such as ``nftables``; empty if there is none."""
     for item in filter(is_proxy_config, objects):
         with suppress(ValueError, TypeError):
-            configuration = json.loads(_field(item, "data", PROXY_CONFIG_KEY))
-            return str(_field(configuration, "mode") or IPTABLES).lower()
+            configuration = json.loads(value_at(item, "data", PROXY_CONFIG_KEY))
+            return str(value_at(configuration, "mode") or IPTABLES).lower()
     return ""
 
 
@@ -74,7 +75,7 @@ def configured_gates(objects: Iterable[Any]) -> dict[str, bool] | None:
     """Return the feature gates in the ConfigMap ``kube-system/kube-proxy``; None if there is no such ConfigMap."""
     for item in filter(is_proxy_config, objects):
         with suppress(ValueError, TypeError):
-            return gates_in_configuration(json.loads(_field(item, "data", PROXY_CONFIG_KEY)))
+            return gates_in_configuration(json.loads(value_at(item, "data", PROXY_CONFIG_KEY)))
     return None
 
 
@@ -111,10 +112,3 @@ def _contains(networks: Sequence[Any], cidrs: Sequence[str], equal: bool = False
     inner = [(parse_network(cidr).text, parse_address(cidr.partition("/")[0])) for cidr in cidrs]
     return all(any(text == network.text or (not equal and network.contains(address)) for network in parsed)
                for text, address in inner)
-
-
-def _field(value: Any, *path: str) -> Any:
-    """Return a field of nested mappings; None if it is missing."""
-    for key in path:
-        value = value.get(key) if isinstance(value, dict) else None
-    return value

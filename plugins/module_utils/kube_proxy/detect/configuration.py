@@ -8,15 +8,12 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from ...netfilter.model import IPV4, IPV6
 from ..gates import GATE_NAMES
 
 _MODES = {"ClusterCIDR": "cluster_cidr", "NodeCIDR": "node_cidr", "BridgeInterface": "bridge_interface",
           "InterfaceNamePrefix": "interface_prefix"}
 #: What kube-proxy 1.37 and later accept as an item of nodePortAddresses, besides CIDRs and ``primary``.
 _KEYWORDS = {"all": ("0.0.0.0/0", "::/0"), "localhost": ("127.0.0.0/8", "::1/128")}
-#: The smallest network of each family that makes kube-proxy listen on localhost in nftables mode.
-LOCALHOST_CIDRS = {IPV4: "127.0.0.1/32", IPV6: "::1/128"}
 
 
 def options_in_configuration(configuration: Mapping[str, Any]) -> dict[str, Any]:

@@ -11,11 +11,11 @@ from __future__ import annotations
 import json
 import re
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import closing, suppress
-from http.client import HTTPConnection, HTTPException
+from contextlib import suppress
 from typing import Any, NamedTuple
 
 from ...netfilter.kernel.programs import PROXY_PROGRAMS, OtherProgram
+from ...node_state.local_http import http_get
 from ...node_state.part import Part
 from ...node_state.state import NodeState
 from ..gates import GATES
@@ -24,7 +24,7 @@ from .configuration import gates_in_configuration, options_in_configuration
 _DEFAULT_ADDRESS = "127.0.0.1:10249"
 #: Where a program answers that listens on all addresses.
 _ALL_ADDRESSES = {"": "127.0.0.1", "0.0.0.0": "127.0.0.1", "::": "::1"}
-_TIMEOUT_SECONDS = 2
+_PAGE_SECONDS = 10
 #: The metrics of large clusters have a few megabytes.
 _MAX_BYTES = 1 << 25
 _GROUP = "kubeproxy.config.k8s.io"
@@ -91,11 +91,7 @@ def packet_counters(node: NodeState) -> dict[str, int]:
 def _ask(programs: Sequence[OtherProgram]) -> dict[str, str]:
     """Return the pages at the first address that answers, by path, and the node's name on the command line."""
     for host, port in _addresses(programs) if programs else ():
-        pages = {}
-        with suppress(OSError):
-            for path in ("/configz", "/proxyMode", "/metrics"):
-                with suppress(LookupError):
-                    pages[path] = _get(host, port, path)
+        pages = _pages(host, port)
         if "/metrics" in pages:
             used = [line for line in pages["/metrics"].splitlines()
                     if _build(line) or _synced(line) or _counter(line) or _gates(line)]
@@ -140,12 +136,13 @@ def _configured_address(program: OtherProgram) -> str:
     return _DEFAULT_ADDRESS
 
 
-def _get(host: str, port: int, path: str) -> str:
-    """Return the body of a response. Raises ``OSError`` without one, and ``LookupError`` if it is no success."""
-
-    with closing(HTTPConnection(host, port, timeout=_TIMEOUT_SECONDS)) as connection, suppress(HTTPException):
-        connection.request("GET", path)
-        response = connection.getresponse()
-        if response.status == 200:
-            return response.read(_MAX_BYTES).decode("utf-8", "replace")
-    raise LookupError(path)
+def _pages(host: str, port: int) -> dict[str, str]:
+    """Return the pages that an address serves, by path. The first failed connection ends the requests."""
+    pages = {}
+    for path in ("/configz", "/proxyMode", "/metrics"):
+        status, body, error = http_get(host, port, path, _PAGE_SECONDS, _MAX_BYTES)
+        if error:
+            break
+        if status == 200:
+            pages[path] = body.decode("utf-8", "replace")
+    return pages

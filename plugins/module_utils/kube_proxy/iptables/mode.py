@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""kube-proxy's iptables mode. What only rules that differ need is imported where it is used."""
+"""kube-proxy's iptables mode."""
 
 from __future__ import annotations
 
@@ -19,23 +19,20 @@ from ...netfilter.plan.state_text import render_desired
 from ...node_state.state import NodeState
 from ...reconcile.context import RunContext
 from ...reconcile.dataplane import Dataplane
-from ...reconcile.differences import Differences
-from ...reconcile.iptables.change import PlannedChange
 from ...reconcile.iptables.dataplane import IptablesDataplane
 from ...reconcile.iptables.plan import IptablesPlan
-from ..arguments import ProxyParams
-from ..detect.rules import accepts_invalid_packets, options_from_rules, versions_from_rules
 from ..differences import explain_rules
 from ..ipvs.names import IPVS_SIGN
 from ..mode import ModeInput, WritableMode
 from ..objects.cluster import Cluster, terminating_endpoints
 from ..options import IPTABLES, IPVS
 from ..other_proxies import other_proxies
-from ..review.iptables import outlines
 from ..review.outline import Outline
 from .chain_names import FORWARD, SERVICES, chain_titles, port_name_in
 from .desired import absent_state, desired_state
+from .outlines import outlines
 from .ownership import has_kubelet_chains
+from .read_options import accepts_invalid_packets, options_from_rules, versions_from_rules
 from .stale_flows import stale_flows
 
 
@@ -51,7 +48,7 @@ class IptablesMode(WritableMode[IptablesPlan]):
             partial(other_proxies, node), source.warnings, titles=chain_titles, service_of=port_name_in,
             node_addresses=source.node_addresses, pods=params.pod_cidrs, replaces=replaces)
         if params.state == "present":
-            dataplane = dataplane._replace(differences=partial(_differences, params, node))
+            dataplane = dataplane._replace(differences=partial(explain_rules, params, node))
         if params.conntrack_cleanup:
             dataplane = dataplane._replace(stale_flows=partial(_stale_flows, source.cluster, source.node_addresses))
         return dataplane
@@ -111,10 +108,6 @@ def _absent_state(warnings: list[Message], state: str, family: str, current: Tab
         warnings.append(f"{family} filter: the policy of FORWARD is DROP. Only in iptables mode, kube-proxy accepts "
                         "connections from outside to pods. Accept them with a rule of your own")
     return absent_state(family, shared_with_kubelet=not kubelet)
-
-
-def _differences(params: ProxyParams, node: NodeState, changes: Sequence[PlannedChange]) -> Differences:
-    return explain_rules(params, node, changes)
 
 
 def _stale_flows(cluster: Cluster | None, node_addresses: Sequence[str], current: Tables,

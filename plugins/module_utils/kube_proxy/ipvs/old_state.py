@@ -13,8 +13,9 @@ from typing import NamedTuple
 from ...netfilter.errors import BackendError
 from ...netfilter.ipvs import Servers, is_ipv6_server, split_key, split_port
 from ...netfilter.kernel.backend import CurrentRules
-from ...netfilter.model import FAMILIES, IPV4, IPV6, CurrentSet
+from ...netfilter.model import FAMILIES, IPV4, IPV6, CurrentSet, Table
 from ...netfilter.rules.text import target_of
+from ...node_state.state import NodeState
 from ...reconcile.context import RunContext
 from ..options import IPTABLES
 from .chains import FILTER_JUMPS
@@ -62,26 +63,44 @@ def find_old_ipvs(context: RunContext, mode: str) -> OldIpvs:
             mode != IPTABLES and current.dump.has_chain(IPVS_CHAINS["filter"]))
         for name, table in current.dump.tables.items():
             own = {*IPVS_CHAINS.get(name, ()), *(COMMON_CHAINS.get(name, ()) if owns_common else ())} & {*table.chains}
-            jumps = [f"{parent} {rule}" for parent in table.policies for rule in table.chains[parent]
-                     if (target_of(rule) in own and rule.startswith('-m comment --comment "kube'))
-                     or rule == FILTER_JUMPS[1].rule]
-            kept = [rule for chain, found in table.chains.items() if chain not in own for rule in found
-                    if f"{chain} {rule}" not in jumps]
-            while used := own.intersection(map(target_of, kept if own else ())):
-                own -= used
-                in_use += sorted(used)
-                kept += [rule for chain in used for rule in table.chains[chain]]
+            jumps = _own_jumps(table, own)
+            used, kept = _chains_in_use(table, own, jumps)
+            in_use += used
             staying += kept
-            if own or jumps:
-                rules.append((current, name, jumps, sorted(own)))
-    sets: dict[str, CurrentSet] = {}
-    with suppress(BackendError):
-        names = {ipvs_set(name, family) for name in IPVS_SETS for family in FAMILIES}
-        sets = {name: one for name, one in node.all_sets().items() if name in names}
+            unused = sorted(own.difference(used))
+            if unused or jumps:
+                rules.append((current, name, jumps, unused))
+    sets = _own_sets(node)
     used_sets = sets.keys() & re.findall(r"-set (KUBE-\S+)", "\n".join(staying))
+    unused_sets = {name: ipset for name, ipset in sets.items() if name not in used_sets}
     addresses, servers = node.link_addresses().get(IPVS_INTERFACE), node.virtual_servers() or {}
-    return OldIpvs({key: servers[key] for key in _own_servers(servers, sets, set(addresses or ()))}, addresses, rules,
-                   {name: one for name, one in sets.items() if name not in used_sets}, [*in_use, *sorted(used_sets)])
+    own_servers = {key: servers[key] for key in _own_servers(servers, sets, set(addresses or ()))}
+    return OldIpvs(own_servers, addresses, rules, unused_sets, [*in_use, *sorted(used_sets)])
+
+
+def _own_jumps(table: Table, own: Collection[str]) -> list[str]:
+    """Return kube-proxy's jumps from built-in chains, as ``CHAIN RULE``."""
+    return [f"{parent} {rule}" for parent in table.policies for rule in table.chains[parent]
+            if (target_of(rule) in own and rule.startswith('-m comment --comment "kube'))
+            or rule == FILTER_JUMPS[1].rule]
+
+
+def _chains_in_use(table: Table, own: set[str], jumps: Collection[str]) -> tuple[list[str], list[str]]:
+    """Return the own chains that rules of other programs lead to, and all rules that stay in the table."""
+    kept = [rule for chain, rules in table.chains.items() if chain not in own for rule in rules
+            if f"{chain} {rule}" not in jumps]
+    in_use: list[str] = []
+    while own and (used := own.intersection(map(target_of, kept)).difference(in_use)):
+        in_use += sorted(used)
+        kept += [rule for chain in used for rule in table.chains[chain]]
+    return in_use, kept
+
+
+def _own_sets(node: NodeState) -> dict[str, CurrentSet]:
+    names = {ipvs_set(name, family) for name in IPVS_SETS for family in FAMILIES}
+    with suppress(BackendError):
+        return {name: ipset for name, ipset in node.all_sets().items() if name in names}
+    return {}
 
 
 def _own_servers(servers: Servers, sets: Mapping[str, CurrentSet], addresses: Collection[str]) -> Iterator[str]:

@@ -22,13 +22,11 @@ from ...reconcile.context import RunContext
 from ...reconcile.dataplane import Dataplane
 from ...reconcile.nftables.dataplane import NftablesDataplane
 from ...reconcile.nftables.plan import NftablesPlan
-from ..detect.tables import options_from_tables, versions_from_tables
 from ..differences import explain_tables
 from ..mode import ModeInput, WritableMode, runs_beside_proxy
 from ..objects.cluster import Cluster, terminating_endpoints
 from ..options import NFTABLES, PRIMARY
 from ..other_proxies import other_proxies
-from ..review.nftables import outlines
 from ..review.outline import Outline
 from ..stale_flows import select_stale_flows
 from ..versions import ProxyVersion
@@ -36,6 +34,8 @@ from . import names
 from .current import has_endpoint, known_addresses, service_cidrs
 from .desired import desired_for_node
 from .frontends import udp_frontends
+from .outlines import outlines
+from .read_options import options_from_tables, versions_from_tables
 
 
 class NftablesMode(WritableMode["NftablesPlan"]):

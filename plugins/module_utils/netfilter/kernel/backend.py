@@ -12,7 +12,7 @@ from __future__ import annotations
 
 import os
 import re
-from collections.abc import Collection, Mapping
+from collections.abc import Mapping
 from typing import NamedTuple
 
 from ..errors import BackendError
@@ -148,15 +148,11 @@ def other_backend_warnings(selected: Iptables, dumps: Mapping[str, Dump]) -> lis
             for name in backends_in_use(dumps) if name != selected.backend]
 
 
-def merge_backends(dumps: Mapping[str, Dump], native_tables: Collection[str] = ()) -> Tables:
-    """Return the rules of all backends. If both have a table, ``LEGACY_SUFFIX`` follows the legacy one's name.
-
-    ``native_tables``: tables of the nft backend to leave out, because the caller reads them with ``nft``.
-    """
+def merge_backends(dumps: Mapping[str, Dump]) -> Tables:
+    """Return the rules of all backends. If both have a table, ``LEGACY_SUFFIX`` follows the legacy one's name."""
     tables: Tables = {}
     for backend in sorted(dumps, reverse=True):
-        found = {name: table for name, table in dumps[backend].tables.items()
-                 if backend != NFT or name not in native_tables}
+        found = dumps[backend].tables
         tables.update({name + LEGACY_SUFFIX if name in tables else name: table for name, table in found.items()})
     return tables
 

@@ -10,7 +10,8 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
+from typing import TypeVar
 
 from ...messages import short_repr
 from ..errors import SaveFormatError, ToolError, ToolTimeoutError
@@ -31,6 +32,8 @@ _IN_USE = "in use by a kernel component"
 #: Seconds to wait between attempts to delete a set that the kernel still uses.
 _RETRY_DELAYS = (0.01, 0.05, 0.1, 0.2, 0.5, 1.0)
 
+_Content = TypeVar("_Content")
+
 
 class Ipset:
     """The ``ipset`` command of this node."""
@@ -46,7 +49,7 @@ class Ipset:
         requested = list(names)
         if not requested or (self._path is None and not needed):
             return {}
-        return {name: self._read_set(name) for name in self._existing(requested)}
+        return self._read_each(self._existing(requested), self._read_set)
 
     def read_all(self) -> dict[str, CurrentSet]:
         """Return all sets, without the number of references. Raises ``ToolError``."""
@@ -58,14 +61,15 @@ class Ipset:
             raise
         except (ToolError, SaveFormatError):
             # A set has a type that the command does not know.
-            return {name: self._read_set(name) for name in self._run(["list", "-name"]).split()}
+            return self._read_each(self._run(["list", "-name"]).split(), self._read_set)
 
     def sizes(self, names: Iterable[str]) -> dict[str, int]:
         """Return the number of members of those sets that exist, without reading the members."""
         requested = list(names)
         if not requested or self._path is None:
             return {}
-        matches = {name: _ENTRIES.search(self._run(["list", name, "-terse"])) for name in self._existing(requested)}
+        matches = self._read_each(self._existing(requested),
+                                  lambda name: _ENTRIES.search(self._run(["list", name, "-terse"])))
         return {name: int(match.group(1)) for name, match in matches.items() if match}
 
     def restore(self, text: str) -> None:
@@ -92,6 +96,17 @@ class Ipset:
     def _existing(self, names: Sequence[str]) -> list[str]:
         existing = set(self._run(["list", "-name"]).split())
         return [name for name in names if name in existing]
+
+    def _read_each(self, names: Iterable[str], read: Callable[[str], _Content]) -> dict[str, _Content]:
+        """Return what a function reads of each set, without the sets that another program destroys meanwhile."""
+        contents = {}
+        for name in names:
+            try:
+                contents[name] = read(name)
+            except ToolError as error:
+                if isinstance(error, ToolTimeoutError) or self._existing([name]):
+                    raise
+        return contents
 
     def _read_set(self, name: str) -> CurrentSet:
         try:

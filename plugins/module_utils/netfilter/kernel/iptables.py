@@ -12,17 +12,18 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Sequence
+from functools import partial
 
-from ..errors import LockError, SaveFormatError, ToolError, ToolTimeoutError
+from ..errors import BusyError, LockError, SaveFormatError, ToolError, ToolTimeoutError
 from ..model import IPTABLES_TABLES, IPV4
 from ..nftables.model import NFT_FAMILIES
 from ..rules.save_format import Dump, chain_lines
 from ..rules.text import target_of
 from .busy import contention
 from .busy.scope import Scope
+from .busy.tool_input import parse_restore_input
 from .native_edits import delete_rules, split_input
 from .native_rules import (
-    BUILT_IN,
     CHAIN_PREFIXES,
     chain_policies,
     has_chain,
@@ -33,6 +34,7 @@ from .native_rules import (
 from .native_text import corrected, rules_by_handle, with_placeholders
 from .netlink import is_dormant
 from .process import ToolResult, run_tool
+from .repetition import attempts
 
 NFT = "nft"
 LEGACY = "legacy"
@@ -44,15 +46,12 @@ _BASE_CHAINS_NOTICE = re.compile(r"Table `(\w+)' contains incompatible base-chai
 _INCOMPATIBLE = re.compile(r"[Tt]able `?(\w+)'? is incompatible")
 #: Errors of the nft commands for a chain that they cannot show. Version 1.8.9 also calls a missing chain incompatible.
 _NOT_SHOWN = re.compile("is incompatible|Parsing nftables rule failed|No chain")
+_SET_IS_GONE = re.compile(r"Set with index \d+ in kernel doesn't exist")
 #: How many chains one process lists. Its run time grows with the square of their number.
 _LISTED_AT_ONCE = 500
 _VERSION = re.compile(r"v(\d+)\.(\d+)(?:\.(\d+))?")
 _SIMPLE_TARGETS = frozenset({"ACCEPT", "DROP", "RETURN", ""})
 _MAX_EXCERPT_LINES = 20
-#: In the input of ``iptables-restore``: each table with its lines, the chains that these change, and their targets.
-_table_blocks = re.compile(r"(?ms)^\*(\w+)\n(.*?)^COMMIT$").findall
-_changed_chains = re.compile(r"(?m)^(?::|-[A-Z] )(\S+)").findall
-_targets = re.compile(r" -[jg] (\S+)").findall
 
 
 class Iptables:
@@ -118,7 +117,7 @@ class Iptables:
               text: str | None = None) -> ToolResult:
         """Run a command that lists these tables, or only some chains of them."""
         if self.backend != NFT:
-            return run_tool(argv, text)
+            return _read_legacy(argv, text)
         return contention.read(argv, text, [Scope(NFT_FAMILIES[self.family], table, chains)
                                             for table in tables])
 
@@ -232,20 +231,16 @@ class Iptables:
         transactions = text.count("\nCOMMIT\n")
         try:
             if self.backend == NFT:
-                transactions = contention.write(argv, text, lambda: self._scopes(text), transactions)
+                transactions = contention.write(argv, text, partial(parse_restore_input, NFT_FAMILIES[self.family]),
+                                                transactions)
             else:
                 run_tool(argv, text)
-        except (ToolTimeoutError, contention.BusyError):
+        except (ToolTimeoutError, BusyError):
             raise
         except ToolError as error:
             raise self._with_failed_lines(error, text) from None
         Iptables.transactions += transactions
         delete_rules(self.family, delete_after)
-
-    def _scopes(self, text: str) -> list[Scope]:
-        """Return what an input of ``iptables-restore`` works on. The tool creates built-in chains that it misses."""
-        return [Scope(NFT_FAMILIES[self.family], table, set(_changed_chains(lines)),
-                      {*_targets(lines), *BUILT_IN}) for table, lines in _table_blocks(text)]
 
     def _with_failed_lines(self, error: ToolError, text: str) -> ToolError:
         """Add the table and the lines that may have failed to an error."""
@@ -258,6 +253,18 @@ class Iptables:
         where = f"{self.family} table {table}" if table else self.family
         message = "\n  ".join([f"{where}: {error}", *excerpt])
         return ToolError(message, error.argv, error.rc, error.stderr, table, line, excerpt)
+
+
+def _read_legacy(argv: Sequence[str], text: str | None) -> ToolResult:
+    """Run a legacy command that lists rules. It fails if the ipset of a rule is destroyed before that is printed."""
+    for _attempt in attempts():
+        try:
+            return run_tool(argv, text)
+        except ToolError as error:
+            if not _SET_IS_GONE.search(error.stderr):
+                raise
+            failure = error
+    raise failure
 
 
 def tool_version(*command: str) -> tuple[str, tuple[int, ...]]:

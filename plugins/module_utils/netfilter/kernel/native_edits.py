@@ -61,7 +61,8 @@ def _split_chain(lines: list[str], chain: str, rules: dict[RuleHandle, str], bef
                  after: list[RuleHandle]) -> list[str]:
     """Return the lines without the deletions in a chain. ``before`` and ``after`` receive these."""
     insertion = f"-I {chain} "
-    inserted = {line.split(" ", 3)[3] for line in lines if line.startswith(insertion)}
+    inserted = {*(line.split(" ", 3)[3] for line in lines if line.startswith(insertion)),
+                *(line.split(" ", 2)[2] for line in lines if line.startswith(f"-A {chain} "))}
     #: The chain while the input runs. None stands for an inserted rule.
     handles: list[RuleHandle | None] = list(rules)
     result = []

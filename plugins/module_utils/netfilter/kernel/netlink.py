@@ -16,6 +16,7 @@ from typing import TypeVar
 from ..errors import NetfilterError
 from ..model import IPV4, IPV6
 from . import nf_tables as nf
+from .repetition import attempts, gave_up
 
 # Constants of linux/netlink.h.
 NETLINK_ROUTE = 0
@@ -38,13 +39,12 @@ _ATTRIBUTE = struct.Struct("=HH")
 _TYPE_MASK = 0x3FFF
 #: The attribute with the handle, by request.
 _HANDLE = {nf.GET_TABLE: nf.TABLE_HANDLE, nf.GET_CHAIN: nf.CHAIN_HANDLE, nf.GET_RULE: nf.RULE_HANDLE,
-           nf.GET_SET: nf.SET_HANDLE, nf.GET_OBJECT: nf.OBJECT_HANDLE}
+           nf.GET_SET: nf.SET_HANDLE, nf.GET_OBJECT: nf.OBJECT_HANDLE, nf.GET_FLOWTABLE: nf.FLOWTABLE_HANDLE}
 _FAMILY_HEADER = struct.Struct("=BBH")
 #: The address families by their names in nft.
 NFT_FAMILY_NUMBERS = {"inet": 1, "ip": 2, "arp": 3, "netdev": 5, "bridge": 7, "ip6": 10}
 _FAMILY_NUMBERS = {IPV4: socket.AF_INET, IPV6: socket.AF_INET6, **NFT_FAMILY_NUMBERS}
 _RECEIVE_BYTES = 1 << 18
-_MAX_ATTEMPTS = 20
 #: Seconds to wait for a message of the kernel.
 _SILENCE_SECONDS = 60
 
@@ -72,7 +72,7 @@ class Netlink:
 
     def dump(self, kind: int, body: bytes) -> list[bytes]:
         """Return all messages that answer a dump request. Repeat it if the kernel reports an inconsistent result."""
-        for _attempt in range(_MAX_ATTEMPTS):
+        for _attempt in attempts():
             messages, consistent = self.dump_once(kind, body)
             if consistent:
                 return messages
@@ -169,7 +169,7 @@ def _messages(data: bytes) -> Iterator[tuple[int, int, int, bytes]]:
 
 
 def _always_changed() -> OSError:
-    return OSError(errno.EINTR, f"the kernel's list changed during each of {_MAX_ATTEMPTS} reads")
+    return OSError(errno.EINTR, gave_up("the kernel's list"))
 
 
 def _raise_error(body: bytes) -> None:
@@ -238,7 +238,7 @@ def _list(link: Netlink, table: str, kind: int, request: bytes) -> list[dict[int
     confirm the first. Chains and sets may be created meanwhile, which their higher handles show.
     """
     earlier: dict[bytes, dict[int, bytes]] | None = None
-    for _attempt in range(_MAX_ATTEMPTS):
+    for _attempt in attempts():
         messages, consistent = link.dump_once(kind, request)
         objects = _of_table(table, messages)
         if consistent:
@@ -270,3 +270,8 @@ def is_dormant(family: str, table: str) -> bool:
     """Return whether a table exists and is switched off. Raises ``NetfilterError``."""
     return any(int.from_bytes(fields.get(nf.TABLE_FLAGS, b""), "big") & nf.DORMANT
                for fields in table_objects(family, table, nf.GET_TABLE, is_single=True))
+
+
+def printable_name(value: bytes) -> str:
+    """Return an attribute with a name. Unlike ``text_of``, this replaces bytes that are not UTF-8."""
+    return value.rstrip(b"\0").decode("utf-8", "replace")

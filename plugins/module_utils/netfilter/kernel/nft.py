@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import errno
-import re
 import struct
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
@@ -16,8 +15,9 @@ from ..errors import BackendError, NetfilterError, ToolError
 from . import nf_tables as nf
 from .busy import contention
 from .busy.scope import Scope
+from .busy.tool_input import parse_script
 from .iptables import Iptables
-from .netlink import NETLINK_NETFILTER, NFT_FAMILY_NUMBERS, Netlink, table_objects
+from .netlink import NETLINK_NETFILTER, NFT_FAMILY_NUMBERS, Netlink, printable_name, table_objects
 from .nft_messages import fields_of, number_of, read_rules
 from .process import find_tool
 
@@ -26,9 +26,6 @@ _TYPE_EXPRESSIONS, _CONSTANT = (3, 4), struct.pack("=I", 4)
 _FAMILY_NAMES = {number: name for name, number in NFT_FAMILY_NUMBERS.items()}
 #: The kernel has no nftables, or this process may not use it.
 _UNAVAILABLE = (errno.EPROTONOSUPPORT, errno.EAFNOSUPPORT, errno.EOPNOTSUPP, errno.EINVAL, errno.EPERM)
-#: Family and table of each command in a script, and everything in it that can be the name of a chain.
-_table_of_command = re.compile(r"(?m)^(?:\w+ )?(?:table|chain|rule|set|map|element|counter) (ip6?) (\S+)").findall
-_names = re.compile(r'(?<![^\s"])[A-Za-z_][^\s",;{}]*').findall
 _NFGENMSG = bytes(nf.FAMILY_HEADER_BYTES)
 _NO_TABLE = "No such file or directory"
 #: The exit code of a program that lacks a library. Its message is the same as for a missing table.
@@ -72,13 +69,8 @@ class Nft:
 
     def run(self, script: str) -> None:
         """Carry out a script as one transaction. Raises ``ToolError``. Unless nft was ended, nothing has changed."""
-        def scopes() -> list[Scope]:
-            chains = set(_names(script))
-            return [Scope(family, table, chains)
-                    for family, table in dict.fromkeys(_table_of_command(script))]
-
         if script:
-            transactions = contention.write([self._path, "-f", "-"], script, scopes, 1)
+            transactions = contention.write([self._path, "-f", "-"], script, parse_script, 1)
             self.transactions += transactions
             Iptables.transactions += transactions
 
@@ -93,13 +85,13 @@ def has_rules(family: str, table: str, chain: str) -> bool:
 
 def chain_attributes(family: str, table: str) -> dict[str, dict[int, bytes]]:
     """Return what the kernel has of each chain in a table, by name. Raises ``NetfilterError``."""
-    return {_text(fields[nf.CHAIN_NAME]): fields for fields in table_objects(family, table, nf.GET_CHAIN)}
+    return {printable_name(fields[nf.CHAIN_NAME]): fields for fields in table_objects(family, table, nf.GET_CHAIN)}
 
 
 def chains_and_sets(family: str, table: str) -> list[str]:
     """Return the names of the chains and sets of a table, without running ``nft``. Raises ``NetfilterError``."""
     return [*chain_attributes(family, table),
-            *(_text(fields[nf.SET_NAME]) for fields in table_objects(family, table, nf.GET_SET))]
+            *(printable_name(fields[nf.SET_NAME]) for fields in table_objects(family, table, nf.GET_SET))]
 
 
 class TableHandles(NamedTuple):
@@ -133,12 +125,8 @@ def nft_tables() -> list[str]:
         if error.errno in _UNAVAILABLE:
             return []
         raise NetfilterError(f"the tables of nftables cannot be listed: {error}") from None
-    return [f"{_FAMILY_NAMES.get(message[0])} {_text(fields_of(message)[nf.TABLE_NAME])}"
+    return [f"{_FAMILY_NAMES.get(message[0])} {printable_name(fields_of(message)[nf.TABLE_NAME])}"
             for message in messages]
-
-
-def _text(name: bytes) -> str:
-    return name.rstrip(b"\0").decode("utf-8", "replace")
 
 
 def tables_of_newer_nft() -> list[str]:
@@ -153,7 +141,7 @@ def tables_of_newer_nft() -> list[str]:
         sets = [(message[0], fields_of(message)) for message in messages]
     except OSError:
         return []
-    return sorted({f"{_FAMILY_NAMES.get(family)} {_text(fields[nf.TABLE_NAME])}" for family, fields in sets
+    return sorted({f"{_FAMILY_NAMES.get(family)} {printable_name(fields[nf.TABLE_NAME])}" for family, fields in sets
                    for kind, value in _user_data(fields.get(nf.SET_USER_DATA, b""))
                    if kind in _TYPE_EXPRESSIONS and dict(_user_data(value)).get(0) == _CONSTANT})
 

@@ -58,6 +58,19 @@ def has_expression(rule: Fields, *names: str) -> bool:
     return any(name.encode() + b"\0" in encoded for name in names)
 
 
+def uses_extension(rule: Fields, *names: bytes) -> bool:
+    """Return whether a rule has a match or target of iptables with one of these names, which end with NUL."""
+    encoded = rule.get(nf.RULE_EXPRESSIONS, b"")
+    return any(name in encoded for name in names) and any(
+        kind in ("match", "target") and data[1] in names for kind, data in expressions_of(rule))
+
+
+def targets_of(rule: Fields) -> list[str]:
+    """Return the chains that a rule jumps or goes to without a map."""
+    names = (verdict_in(data[2])[1] for name, data in expressions_of(rule) if name == "immediate")
+    return [name for name in names if name]
+
+
 def sets_of(rule: Fields) -> list[str]:
     """Return the names of the sets that a rule uses."""
     if not has_expression(rule, *nf.SET_IN_EXPRESSION):

@@ -15,7 +15,7 @@ from typing import Any
 
 from ..errors import NetfilterError
 from ..model import IPV4, IPV6
-from .netlink import NETLINK_ROUTE, Netlink, attributes
+from .netlink import NETLINK_ROUTE, Netlink, attributes, printable_name
 from .routes import (
     LINK_SYSCTLS,
     MOST_ROUTES,
@@ -70,7 +70,7 @@ def read_network() -> dict[str, Any]:
                           dict(attributes(message, _LINK.size)))
                          for message in kernel.dump(_GET_LINK, bytes(_LINK.size))]
         addresses = kernel.dump(_GET_ADDRESS, bytes(_ADDRESS.size))
-        names = {index: _name(fields[_NAME]) for index, _flags, fields in link_messages}
+        names = {index: printable_name(fields[_NAME]) for index, _flags, fields in link_messages}
         links = {names[index]: _link(index, flags, fields, names) for index, flags, fields in link_messages}
         filtered = filtered_links(kernel, {link.ifindex for link in links.values() if link.kind == "ifb"})
     for name in (names[index] for index in filtered if index in names):
@@ -132,7 +132,7 @@ def _dump(kernel: Netlink, kind: int, family: int, size: int = _ROUTE.size) -> l
 
 def _link(index: int, flags: int, fields: _Fields, names: Mapping[int, str]) -> Link:
     info = _nested(fields, _INFO)
-    kind, data, parent = _name(info.get(1, b"")), _nested(info, 2), _number(fields, _PARENT)
+    kind, data, parent = printable_name(info.get(1, b"")), _nested(info, 2), _number(fields, _PARENT)
     ipv4 = _nested(_nested(fields, _LINK_FAMILIES), socket.AF_INET).get(1, b"")
     is_here = _PARENT_NAMESPACE not in fields
     link = Link(
@@ -143,7 +143,7 @@ def _link(index: int, flags: int, fields: _Fields, names: Mapping[int, str]) -> 
         lower=names.get(parent, "") if is_here and kind not in PAIRS and parent != index else "",
         peer_index=parent if kind in PAIRS else 0, promiscuous=bool(_number(fields, _PROMISCUITY)),
         others=("the XDP program",) if _number(_nested(fields, _XDP), 2) else (), proxy_arp=any(ipv4[8:12]))
-    if _name(info.get(4, b"")) == "bridge":
+    if printable_name(info.get(4, b"")) == "bridge":
         port = _nested(info, 5)
         link = link._replace(hairpin=bool(_number(port, 4)), port_state=PORT_STATES[_number(port, 1)])
     if kind == "vxlan":
@@ -216,7 +216,7 @@ def _rule(message: bytes) -> dict[str, Any]:
         elif kind in _RULE_NUMBERS:
             rule[_RULE_NUMBERS[kind]] = int.from_bytes(value, sys.byteorder)
         elif kind in _RULE_NAMES:
-            rule[_RULE_NAMES[kind]] = _name(value)
+            rule[_RULE_NAMES[kind]] = printable_name(value)
         elif kind in _RULE_PORTS:
             rule[_RULE_PORTS[kind]] = list(struct.unpack("=HH", value))
         elif kind not in _HARMLESS_OF_RULE and not (kind in _PORT_MASKS and value == b"\xff\xff"):
@@ -234,10 +234,6 @@ def _nested(fields: _Fields, key: int) -> _Fields:
 
 def _number(fields: _Fields, key: int) -> int:
     return int.from_bytes(fields.get(key, b""), sys.byteorder)
-
-
-def _name(value: bytes) -> str:
-    return value.rstrip(b"\0").decode("utf-8", "replace")
 
 
 def _mac(packed: bytes) -> str:

@@ -8,9 +8,10 @@ Foreign rules keep their texts and their order.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 
 from ..model import HEAD, LAST, Jump, RankedRule, SharedChain
+from ..plan.jumps import with_earlier_places
 from ..plan.shared_chain import arrange_shared_chain
 from .spelling import same_rule, without_comment
 
@@ -25,7 +26,7 @@ def with_earlier_rules(rules: Sequence[str], shared: SharedChain, earlier: Seque
     def key(rule: str) -> str:
         return rule if shared.rank_of(rule) is None else without_comment(rule)
 
-    restored = _interleave(rules, earlier, lambda rule: is_own(rule, shared), key)
+    restored = with_earlier_places(rules, earlier, lambda rule: is_own(rule, shared), key)
     keys = list(map(key, restored))
     if keys == list(map(key, earlier)):
         return list(earlier)
@@ -67,21 +68,4 @@ def with_jump(rules: Sequence[str], jump: Jump) -> list[str]:
 
 def with_earlier_jumps(rules: Sequence[str], jump: Jump, earlier: Sequence[str]) -> list[str]:
     """Return a base chain with the jumps that it had earlier."""
-    return _interleave(rules, earlier, lambda rule: is_jump(rule, jump), str)
-
-
-def _interleave(rules: Sequence[str], earlier: Sequence[str], is_ours: Callable[[str], bool],
-                key: Callable[[str], str]) -> list[str]:
-    """Return the current foreign rules and our earlier ones, each below the rule that it followed, if that exists."""
-    foreign = [rule for rule in rules if not is_ours(rule)]
-    keys = list(map(key, foreign))
-    result: list[str] = []
-    start = 0
-    for rule in earlier:
-        if is_ours(rule):
-            result.append(rule)
-        elif key(rule) in keys[start:]:
-            end = keys.index(key(rule), start) + 1
-            result += foreign[start:end]
-            start = end
-    return result + foreign[start:]
+    return with_earlier_places(rules, earlier, lambda rule: is_jump(rule, jump))

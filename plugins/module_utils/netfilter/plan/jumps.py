@@ -8,7 +8,7 @@ The position of a jump (``model.py``) says whether it may stand below or above f
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
@@ -49,6 +49,36 @@ def place_jumps(rules: Sequence[str], jumps: Sequence[Jump], ours: AbstractSet[s
                   if role != _FOREIGN and jumps[role].position == INSERT), default=0)
     return Placement([rule for _role, rule in result], deleted,
                      tuple(rule for role, rule in result[:lowest] if role == _FOREIGN))
+
+
+def with_earlier_places(rules: Sequence[str], earlier: Sequence[str], is_ours: Callable[[str], bool],
+                        key: Callable[[str], str] = str) -> list[str]:
+    """Return the current foreign rules of a chain and our earlier ones, each below the rule that it followed.
+
+    A rule that another program has inserted above ours since then stays there. ``key``: what identifies a rule.
+    """
+    foreign = [rule for rule in rules if not is_ours(rule)]
+    keys, earlier_keys = list(map(key, foreign)), set(map(key, earlier))
+    current_places = {key(rule): place for rule, place in reversed(places_of(rules, is_ours))}
+    result: list[str] = []
+    start = 0
+    for rule in earlier:
+        if is_ours(rule):
+            above = keys[start:current_places.get(key(rule), start)]
+            end = start + len(above) if earlier_keys.isdisjoint(above) else start
+            result += [*foreign[start:end], rule]
+            start = end
+        elif key(rule) in keys[start:]:
+            end = keys.index(key(rule), start) + 1
+            result += foreign[start:end]
+            start = end
+    return result + foreign[start:]
+
+
+def places_of(rules: Sequence[str], is_ours: Callable[[str], bool]) -> list[tuple[str, int]]:
+    """Return each of our rules in a chain with the number of foreign rules above it."""
+    indexes = [index for index, rule in enumerate(rules) if is_ours(rule)]
+    return [(rules[index], index - ours_above) for ours_above, index in enumerate(indexes)]
 
 
 def _role(rule: str, jumps: Sequence[Jump], ours: AbstractSet[str], family: str) -> int:

@@ -11,7 +11,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 
 from ..model import DesiredState, Tables
-from ..rules.save_format import append_line
+from ..rules.save_format import append_line, chain_lines
 from ..rules.text import target_of
 from .shared_chain import arrange_shared_chain
 
@@ -62,9 +62,6 @@ def render_set(name: str, set_type: str, family: str, maxelem: int, members: Ite
 
 
 def _table_text(table: str, chains: Mapping[str, Sequence[str]], jumps: Sequence[tuple[str, str]]) -> str:
-    lines = ["*" + table]
-    lines += [f":{name} - [0:0]" for name in sorted(chains)]
+    lines = ["*" + table, *(f":{name} - [0:0]" for name in sorted(chains))]
     lines += [append_line(parent, rule) for parent, rule in sorted(jumps, key=lambda jump: jump[0])]
-    for name in sorted(chains):
-        lines += [append_line(name, rule) for rule in chains[name]]
-    return "\n".join([*lines, "COMMIT"]) + "\n"
+    return "".join(["\n".join(lines), "\n", *(chain_lines(name, chains[name]) for name in sorted(chains)), "COMMIT\n"])

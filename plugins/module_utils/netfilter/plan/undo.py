@@ -8,12 +8,14 @@ Only chains that the plan changed are restored. Changes that other programs made
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 
 from ...finding import Message
 from ..model import Chain, Tables
 from ..rules.meaning import same_rule
 from ..rules.text import native_targets, target_of
+from .jumps import places_of, with_earlier_places
 from .tables import EMPTY_TABLE, ChainWrite, FamilyPlan, ForeignChainEdit, TablePlan
 
 
@@ -66,16 +68,10 @@ def _undo_edit(edit: ForeignChainEdit, current: Sequence[str], family: str) -> F
         return rule in changed or any(target_of(rule) == target_of(other) and same_rule(rule, other, family)
                                       for other in changed)
 
-    foreign = [rule for rule in current if not is_ours(rule)]
-    after: list[str] = []
-    index = 0
-    for rule in edit.before:
-        if is_ours(rule):
-            after.append(rule)
-        elif rule in foreign[index:]:
-            # Restore each of our rules below the foreign rule that it followed, if that still exists.
-            end = foreign.index(rule, index) + 1
-            after += foreign[index:end]
-            index = end
-    after += foreign[index:]
-    return ForeignChainEdit(edit.parent, current, after, frozenset(rule for rule in current if is_ours(rule)))
+    after = with_earlier_places(current, edit.before, is_ours)
+    now, then = Counter(places_of(current, is_ours)), Counter(places_of(after, is_ours))
+    moved = {rule for rule, _place in (now - then) + (then - now)}
+    if [rule for rule in current if rule not in moved] != [rule for rule in after if rule not in moved]:
+        # Our rules have changed their order among themselves.
+        moved = set(filter(is_ours, current))
+    return ForeignChainEdit(edit.parent, current, after, frozenset(moved.intersection(current)))

@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping
+from itertools import accumulate
 from typing import NamedTuple
 
 from ..model import Table, Tables
@@ -60,8 +61,9 @@ def _matches(text: str, expected: _ExpectedTable) -> bool:
         return False
     if any(policies[name] != policy for name, policy in expected.policies.items()):
         return False
-    rules = "".join([expected.chains.get(chain, "") for chain in policies])
-    return text.startswith(rules, match.end()) and text.startswith("COMMIT\n", match.end() + len(rules))
+    # Each part must start where the last one ends. To join them would copy all rules.
+    parts = [*(expected.chains.get(chain, "") for chain in policies), "COMMIT\n"]
+    return all(map(text.startswith, parts, accumulate(map(len, parts), initial=match.end())))
 
 
 def _expected(plan: TablePlan, before: Table) -> _ExpectedTable:

@@ -13,7 +13,7 @@ A normal change consists of step 3 only. Large changes are split into batches (`
 long chain is also split (``long_chains.py``).
 
 Only owned chains are declared in the input, because a declaration empties the chain. Chains with foreign rules change
-by ``-I`` and ``-D`` only, so the input never contains a foreign rule.
+by ``-I``, ``-A`` and ``-D`` only, so the input never contains a foreign rule.
 """
 
 from __future__ import annotations
@@ -128,7 +128,7 @@ def _table_lines(writes: Sequence[ChainWrite], removals: Sequence[str], edits: S
     for name, (_removed, added) in rule_edits.items():
         yield from _insert_lines(name, added)
     for edit in edits:
-        yield from _insert_lines(edit.parent, edit.insertions())
+        yield from _jump_lines(edit)
     yield from (f"-X {name}" for name in removals)
 
 
@@ -148,6 +148,20 @@ def _check_rules(rules: Sequence[str]) -> None:
 def _insert_lines(chain: str, rules: Sequence[tuple[int, str]]) -> list[str]:
     _check_rules([rule for _position, rule in rules])
     return [f"-I {chain} {position} {rule}" for position, rule in rules]
+
+
+def _jump_lines(edit: ForeignChainEdit) -> list[str]:
+    """Return the lines that add rules to a chain with foreign ones.
+
+    Rules below the last one that stays are appended. Their position would be wrong after any foreign change.
+    """
+    insertions = edit.insertions()
+    staying = len(edit.after) - len(insertions)
+    lines = _insert_lines(edit.parent, insertions)
+    for index, (position, rule) in enumerate(insertions):
+        if staying and position - index > staying:
+            lines[index] = f"-A {edit.parent} {rule}"
+    return lines
 
 
 def _delete_lines(edit: ForeignChainEdit) -> list[str]:

@@ -98,10 +98,7 @@ def _hop(entry: Entry) -> NextHop:
 
 def saved_rule(entry: Entry) -> dict[str, Any]:
     """Convert an entry of ``ip -j rule``."""
-    action = "goto" if "goto" in entry else "nop" if "nop" in entry else _name(entry, "action", RULE_ACTIONS, "lookup")
-    others = ["uidrange" if key == "uid_start" else key for key in entry.fields.keys() - _KNOWN_OF_RULE]
-    if action not in RULE_ACTIONS.values():
-        raise entry.invalid("action", "an action of a routing rule")
+    action = _action(entry)
     rule: dict[str, Any] = {"priority": entry.number("priority", None), "table": _table(entry, "unspec"),
                             "action": action, "not": "not" in entry}
     for name, key in (("from", "src"), ("to", "dst")):
@@ -110,21 +107,45 @@ def saved_rule(entry: Entry) -> dict[str, Any]:
     rule.update({key: entry.text(key) for key in ("iif", "oif") if key in entry})
     if "fwmark" in entry:
         rule["fwmask"] = entry.number("fwmask", 0xFFFFFFFF)
-    for name, key in (("goto", "goto"), ("suppress_prefixlength", "suppress_prefixlen"), ("fwmark", "fwmark")):
-        if key in entry and (key != "fwmark" or entry.number(key)):
+    for name, key in (("goto", "goto"), ("suppress_prefixlength", "suppress_prefixlen")):
+        if key in entry:
             rule[name] = entry.number(key)
-    if protocol := entry.text("ipproto").removeprefix("ipproto-"):
-        if protocol.isdecimal() and len(protocol) < 4 or protocol in _IP_PROTOCOLS:
-            rule["ipproto"] = _IP_PROTOCOLS.get(protocol) or int(protocol)
-        else:
-            others.append("ipproto")
+    if mark := entry.number("fwmark"):
+        rule["fwmark"] = mark
+    selectors, others = _transport_selectors(entry)
+    others += ["uidrange" if key == "uid_start" else key for key in entry.fields.keys() - _KNOWN_OF_RULE]
+    return {**rule, **selectors, "others": sorted(others)}
+
+
+def _action(entry: Entry) -> str:
+    for action in ("goto", "nop"):
+        if action in entry:
+            return action
+    action = _name(entry, "action", RULE_ACTIONS, "lookup")
+    if action not in RULE_ACTIONS.values():
+        raise entry.invalid("action", "an action of a routing rule")
+    return action
+
+
+def _transport_selectors(entry: Entry) -> tuple[dict[str, Any], list[str]]:
+    """Return the protocol and the ports of a routing rule, and the names of those that cannot be evaluated."""
+    selectors: dict[str, Any] = {}
+    others = []
+    protocol = entry.text("ipproto").removeprefix("ipproto-")
+    if protocol in _IP_PROTOCOLS:
+        selectors["ipproto"] = _IP_PROTOCOLS[protocol]
+    elif protocol.isdecimal() and len(protocol) < 4:
+        selectors["ipproto"] = int(protocol)
+    elif protocol:
+        others.append("ipproto")
     for name in ("sport", "dport"):
         if entry.number(f"{name}_mask", 0xFFFF) != 0xFFFF:
             others.append(f"{name}_mask")
-        elif name in entry or f"{name}_start" in entry:
-            rule[name] = [entry.number(name if name in entry else f"{name}_{end}", None, 0xFFFF)
-                          for end in ("start", "end")]
-    return {**rule, "others": sorted(others)}
+        elif name in entry:
+            selectors[name] = [entry.number(name, None, 0xFFFF)] * 2
+        elif f"{name}_start" in entry:
+            selectors[name] = [entry.number(f"{name}_{end}", None, 0xFFFF) for end in ("start", "end")]
+    return selectors, others
 
 
 def _name(entry: Entry, key: str, names: Mapping[int, str], default: str) -> str:

@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import json
-import socket
 import time
 from collections.abc import Iterable, Mapping, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -14,6 +13,7 @@ from contextlib import suppress
 from functools import partial
 from typing import Any, NamedTuple
 
+from ..local_http import http_get
 from ..part import Part
 from ..state import NodeState
 from .listeners import NODE_LISTENERS
@@ -65,27 +65,11 @@ def _ask(last_start: float, address: str, port: int) -> HealthAnswer | None:
         return HealthAnswer(port, False)
     if time.monotonic() > last_start:
         return None
-    head, _blank, body = _response(address, port).partition(b"\r\n\r\n")
-    answer = HealthAnswer(port, True)
+    status, body, _error = http_get(address, port, "/healthz", _TIMEOUT, _MAX_BYTES)
+    answer = HealthAnswer(port, True, status)
     with suppress(ValueError, LookupError, TypeError, OverflowError, RecursionError):
-        answer = answer._replace(status=int(head.split()[1]))
         content = json.loads(body)
         service = content["service"]
         answer = answer._replace(service=f"{service['namespace']}/{service['name']}",
                                  endpoints=int(content["localEndpoints"]))
     return answer
-
-
-def _response(address: str, port: int) -> bytes:
-    """Return as much of the response as arrives in time."""
-    data, deadline = b"", time.monotonic() + _TIMEOUT
-    with suppress(OSError), socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET) as connection:
-        connection.settimeout(_TIMEOUT)
-        connection.connect((address, port))
-        connection.sendall(b"GET /healthz HTTP/1.0\r\n\r\n")
-        while len(data) < _MAX_BYTES and (seconds := deadline - time.monotonic()) > 0:
-            connection.settimeout(seconds)
-            if not (part := connection.recv(_MAX_BYTES)):
-                break
-            data += part
-    return data

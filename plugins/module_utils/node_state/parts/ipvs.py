@@ -17,10 +17,6 @@ def _from_json(servers: Any) -> Servers | None:
     return None if servers is None else {key: VirtualServer(*server) for key, server in servers.items()}
 
 
-def _parse(text: str, skipped: list[int]) -> Servers:
-    return read_ipvsadm(text, skipped)
-
-
 #: None if IPVS is not loaded.
 VIRTUAL_SERVERS = Part("ipvs", "virtual servers", read=lambda _node: read_virtual_servers(), from_json=_from_json,
-                       unknown=None, files=[SavedFile("ipvsadm-save", "ipvsadm -Sn", _parse)])
+                       unknown=None, files=[SavedFile("ipvsadm-save", "ipvsadm -Sn", read_ipvsadm)])

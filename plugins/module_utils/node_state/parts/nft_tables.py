@@ -9,13 +9,8 @@ from ...netfilter.kernel.nft import nft_tables
 from ...netfilter.saved.nftables import read_nftables
 from ..part import Part, SavedFile
 
-
-def _parse(text: str, skipped: list[int]) -> dict[str, str]:
-    return read_nftables(text, skipped)
-
-
 #: Its content is the listing of each table.
-RULESET_FILE = SavedFile("nft", "nft list ruleset", _parse)
+RULESET_FILE = SavedFile("nft", "nft list ruleset", read_nftables)
 #: Family and name of each table, such as ``inet firewalld``.
 NFT_TABLES: Part[list[str]] = Part("nftables tables", "nftables tables", read=lambda _node: nft_tables(),
                                    from_json=list, unknown=[], files=[RULESET_FILE], from_files=list)

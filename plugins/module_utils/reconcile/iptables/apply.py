@@ -13,10 +13,10 @@ from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from functools import partial
 
 from ...finding import Message, text_of
-from ...netfilter.errors import LockError, NetfilterError, ToolError, ToolTimeoutError
+from ...netfilter.errors import BusyError, LockError, NetfilterError, ToolError, ToolTimeoutError
 from ...netfilter.kernel.backend import CurrentRules
-from ...netfilter.kernel.busy.contention import BusyError
 from ...netfilter.kernel.iptables import NFT, Iptables
+from ...netfilter.kernel.repetition import attempts, gave_up
 from ...netfilter.model import CurrentSet, Table, Tables
 from ...netfilter.plan.sets import (
     SetChange,
@@ -45,6 +45,8 @@ BATCH = {NFT: 500}
 #: Maximum number of changed chains that are verified one by one. The nft tool reads one chain from the kernel, the
 #: legacy tool its whole table each time.
 READ_BACK = {NFT: 16}
+
+_NOT_UNDONE = "after the undo, the rules or sets still differ from the old state"
 
 
 def apply_all(changes: Sequence[PlannedChange], verify: bool, timer: PhaseTimer, summarize: Callable[[], Summarized],
@@ -97,34 +99,47 @@ def _restore_inputs(state: FamilyState, plan: FamilyPlan) -> list[str]:
     return restore_inputs(plan, BATCH.get(tool.backend), tool.needs_descending_names)
 
 
-def _write_rules(state: FamilyState, inputs: Sequence[str]) -> None:
-    for one in inputs:
-        state.current.tool.restore(one)
+def _write_rules(state: FamilyState, plan: FamilyPlan, inputs: Sequence[str],
+                 plan_again: Callable[[Tables], FamilyPlan],
+                 before_repetition: Callable[[FamilyPlan, ToolError], None] = lambda _plan, _error: None) -> None:
+    """Write the inputs of a plan. While that fails because the node has changed, read it, plan and write again."""
+    tool, was_refused = state.current.tool, False
+    for attempt in attempts():
+        try:
+            for text in inputs if attempt == 1 else _restore_inputs(state, plan):
+                tool.restore(text)
+            return
+        except (LockError, ToolTimeoutError):
+            raise
+        except ToolError as error:
+            failure, failed_inputs = error, restore_inputs(plan)
+            plan = plan_again(tool.save(tuple(state.desired.tables)).tables)
+            if restore_inputs(plan) == failed_inputs and not isinstance(error, BusyError):
+                # The kernel may have lacked a resource only for a moment.
+                if was_refused or error.rc not in (3, 4):
+                    raise
+                was_refused = True
+            before_repetition(plan, error)
+    raise _with_message(failure, f"{gave_up(state.current.label)}. The last error: {failure}")
 
 
 def _write_planned_rules(change: PlannedChange, inputs: Sequence[str], undos: list[Undo], plan_check: str) -> None:
-    """Write the rules of one family.
-
-    If the tool rejects them, read the node again. If the rules changed since the plan was made, plan and write again.
-    """
+    """Write the rules of one family. A repetition that does more than the plan must be allowed, and needs an undo."""
     state = change.state
-    try:
-        _write_rules(state, inputs)
-    except (LockError, ToolTimeoutError):
-        raise
-    except ToolError as error:
-        now = state.current.tool.save(tuple(state.desired.tables)).tables
-        fresh = PlannedChange(state, plan_family(now, state.desired), ())
-        unchanged = restore_inputs(fresh.plan) == restore_inputs(change.plan)
-        is_passing = error.rc in (3, 4) or isinstance(error, BusyError)
-        if unchanged and not is_passing:
-            raise
-        if plan_check and (unplanned := _unplanned_chains(fresh.plan, change.plan)):
-            message = f"{changed_since_check(plan_check, state.current.label, unplanned)}. The write had ended: {error}"
-            raise ToolError(message, error.argv, error.rc, error.stderr, error.table, error.line,
-                            error.excerpt) from None
-        undos.append(_undo_of(fresh))
-        _write_rules(state, _restore_inputs(state, fresh.plan))
+
+    def before_repetition(plan: FamilyPlan, error: ToolError) -> None:
+        unplanned = _unplanned_chains(plan, change.plan)
+        if unplanned and plan_check:
+            changed = changed_since_check(plan_check, state.current.label, unplanned)
+            raise _with_message(error, f"{changed}. The write had ended: {error}") from None
+        if unplanned:
+            undos.append(_undo_of(PlannedChange(state, plan, ())))
+
+    _write_rules(state, change.plan, inputs, partial(plan_family, desired=state.desired), before_repetition)
+
+
+def _with_message(error: ToolError, message: str) -> ToolError:
+    return ToolError(message, error.argv, error.rc, error.stderr, error.table, error.line, error.excerpt)
 
 
 def _unplanned_chains(fresh: FamilyPlan, first: FamilyPlan) -> list[str]:
@@ -162,8 +177,7 @@ def _verify(change: PlannedChange, expected: Future[ExpectedSave] | None, warnin
     dump = None if change.plan else state.current.dump
     if change.plan:
         remaining, dump = _remaining_changes(change, expected)
-        moved = {(table.table, edit.parent) for table in remaining for edit in table.edits
-                 if sorted(edit.before) == sorted(edit.after)}
+        moved = _only_moved(remaining)
         warnings += [f"{state.current.label} {table}: another program has inserted rules above our jumps in chain "
                      f"{chain}. The next run moves the jumps back" for table, chain in sorted(moved)]
         differing += [f"{table} {chain}" for table, chain in changed_chains(remaining) if (table, chain) not in moved]
@@ -176,6 +190,12 @@ def _verify(change: PlannedChange, expected: Future[ExpectedSave] | None, warnin
         raise NetfilterError(f"{state.current.label}: after writing, {len(differing)} chains or sets differ from the "
                              f"plan: {', '.join(differing[:5])}. Another program may be changing them")
     return dump
+
+
+def _only_moved(tables: Sequence[TablePlan]) -> set[tuple[str, str]]:
+    """Return table and name of the chains that have all our jumps, and only at other positions."""
+    return {(table.table, edit.parent) for table in tables for edit in table.edits
+            if sorted(edit.before) == sorted(edit.after)}
 
 
 def _remaining_changes(change: PlannedChange,
@@ -246,17 +266,31 @@ def undo_change(change: PlannedChange, notes: list[str]) -> list[str]:
     unknown = [one.name for one in change.sets if one.before and one.before.unreadable and one.after]
     notes += [f"Set {name} could not be read before the run, so it keeps its new members" for name in unknown]
     restored = [f"{state.current.label} {table.table}" for table in back.tables if table]
-    try:
-        _write_rules(state, _restore_inputs(state, back))
-    except BusyError:
-        _write_rules(state, _restore_inputs(state, undo(change.plan, tool.save(tables).tables)))
+    if back:
+        _undo_rules(change, back, notes)
     _destroy_sets(state, sets)
     if sets or unknown:
         restored.append(f"{state.current.label} sets")
-    if restored and (undo(change.plan, tool.save(tables).tables)
-                     or any(one.name not in referenced for one in undo_sets(change.sets, _read_sets(change)))):
-        raise NetfilterError("after the undo, the rules or sets still differ from the old state")
+    if restored and any(one.name not in referenced for one in undo_sets(change.sets, _read_sets(change))):
+        raise NetfilterError(_NOT_UNDONE)
     return restored
+
+
+def _undo_rules(change: PlannedChange, back: FamilyPlan, notes: list[str]) -> None:
+    """Write and verify the undo of a plan's rules. Raises ``NetfilterError``.
+
+    A jump between foreign rules is written by position, which a foreign change can shift. That is corrected once.
+    """
+    state, plan_again = change.state, partial(undo, change.plan)
+    for _write in range(2):
+        _write_rules(state, back, _restore_inputs(state, back), plan_again)
+        back = plan_again(state.current.tool.save(tuple(state.desired.tables)).tables)
+        if not back:
+            return
+        if not _only_moved(back.tables).issuperset(changed_chains(back.tables)):
+            raise NetfilterError(_NOT_UNDONE)
+    notes += [f"Our jumps in chain {chain} of table {table} are back, but another program has changed their position"
+              for table, chain in changed_chains(back.tables)]
 
 
 def _destroy_temporary_sets(change: PlannedChange) -> None:

@@ -117,7 +117,9 @@ class IptablesPlan:
         rules = change.after.with_tables(
             after, (lambda name: sets[name] if name in sets else find_before(name)) if sets else None)
         names = self._dataplane.address_names(change.before, rules) or change.addresses.names
-        return RulesChange(change.before, rules, [*change.changed_sets, *sets], change.addresses._replace(names=names))
+        pods = change.addresses.pods or known_pods(rules.family, self._dataplane.pods).pods
+        return RulesChange(change.before, rules, [*change.changed_sets, *sets],
+                           change.addresses._replace(names=names, pods=pods))
 
     def markers(self) -> dict[str, Any]:
         """Return the marker rules, and whether each set has members."""

@@ -5,13 +5,13 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable, Iterator
-from contextlib import suppress
 
-from ...netfilter.errors import NetfilterError
-from ...netfilter.kernel.busy.contention import BusyError
+from ...netfilter.errors import BusyError, NetfilterError, ToolError, ToolTimeoutError
 from ...netfilter.kernel.fingerprint import current_generation
 from ...netfilter.kernel.nft import Nft
+from ...netfilter.kernel.repetition import attempts, gave_up
 from ...netfilter.nftables.listing import parse_table
 from ...netfilter.nftables.model import NFT_FAMILIES, NftTable
 from ...netfilter.nftables.plan import TablePlan, plan_table
@@ -20,6 +20,8 @@ from ..failure import changed_since_check
 
 #: nft needs seconds to read a table with more chains.
 _LARGE = 1000
+#: Seconds before each attempt to delete unused chains.
+_DELETION_DELAYS = (0, 0.05, 0.3)
 
 
 class TableTool:
@@ -52,21 +54,28 @@ class TableTool:
         return plan_table(current, desired, self._may_stay)
 
     def write(self, plan: TablePlan, plan_check: str = "") -> None:
-        """Carry out a plan. One transaction makes it effective.
+        """Carry out a plan. One transaction makes it effective. If the table changes meanwhile, plan again.
 
         ``plan_check``: the option that forbids to write more than this plan, if there is one.
         """
-        try:
-            self._run(plan)
-        except BusyError:
-            fresh = self.plan(self.read(), plan.after)
-            if plan_check and (unplanned := sorted({name for name, *_step in set(_steps(fresh)) - set(_steps(plan))})):
-                raise NetfilterError(changed_since_check(plan_check, self.label, unplanned)) from None
-            self._run(fresh)
-
-    def _run(self, plan: TablePlan) -> None:
-        for text in scripts(plan, NFT_FAMILIES[self.family], self.name, self._may_stay):
-            self._nft.run(text)
+        remaining = plan
+        for _attempt in attempts():
+            try:
+                for text in scripts(remaining, NFT_FAMILIES[self.family], self.name, self._may_stay):
+                    self._nft.run(text)
+                return
+            except ToolError as error:
+                is_busy = isinstance(error, BusyError)
+                if not is_busy and (isinstance(error, ToolTimeoutError) or self.is_untouched(current_generation())):
+                    raise
+                failure, failed_steps = error, set(_steps(remaining))
+                remaining = self.plan(self.read(), plan.after)
+                if not is_busy and set(_steps(remaining)) == failed_steps:
+                    raise
+            unplanned = sorted({name for name, *_step in set(_steps(remaining)) - set(_steps(plan))})
+            if plan_check and unplanned:
+                raise NetfilterError(changed_since_check(plan_check, self.label, unplanned))
+        raise NetfilterError(f"{gave_up(self.label)}. The last error: {failure}")
 
     def verify(self, desired: NftTable | None) -> None:
         """Read the table again. Raise an error if it differs from the desired state.
@@ -92,22 +101,33 @@ class TableTool:
     def restore(self, before: NftTable | None, _notes: list[str]) -> list[str]:
         """Change the table back to an earlier state. Return its label if it differed."""
         back = self.plan(self.read(), before)
-        if not back:
+        if back:
+            self.write(back)
+            self.verify(before)
+        self.delete_unused_chains(back)
+        return [self.label] if back or self.unused_chains(back) else []
+
+    def unused_chains(self, plan: TablePlan) -> list[str]:
+        """Return the chains that a plan, or an earlier one, leaves without rules."""
+        if plan.before is None or plan.after is None:
             return []
-        self.write(back)
-        self.verify(before)
-        return [self.label]
+        return [name for name in plan.before.chains if name not in plan.after.chains and self._may_stay(name)]
 
     def delete_unused_chains(self, plan: TablePlan) -> None:
-        """Delete the chains that a plan, or an earlier one, has left without rules.
+        """Delete the :meth:`unused_chains` of a plan that was written.
 
-        Up to Linux 6.1, the kernel refuses that for a short time. Then they stay until the next change.
+        Up to Linux 6.1, the kernel refuses that for a short time. If it still does, they stay until the next change.
         """
-        if plan.before is None or plan.after is None:
-            return
-        unused = [name for name in plan.before.chains if name not in plan.after.chains and self._may_stay(name)]
-        with suppress(NetfilterError):
-            self._nft.run(delete_chains(unused, NFT_FAMILIES[self.family], self.name))
+        script = delete_chains(self.unused_chains(plan), NFT_FAMILIES[self.family], self.name)
+        for delay in _DELETION_DELAYS:
+            time.sleep(delay)
+            try:
+                self._nft.run(script)
+                return
+            except ToolTimeoutError:
+                return
+            except NetfilterError:
+                continue
 
 
 def _steps(plan: TablePlan) -> Iterator[tuple[str, ...]]:
@@ -118,5 +138,7 @@ def _steps(plan: TablePlan) -> Iterator[tuple[str, ...]]:
         yield chain.name, "chain"
     for change in plan.sets:
         yield change.name, "set"
-        yield from ((change.name, "remove", key) for key in change.removed)
+        # A set that goes takes its elements along, such as the clients of session affinity, which change all the time.
+        if change.after is not None and not change.is_replaced:
+            yield from ((change.name, "remove", key) for key in change.removed)
         yield from ((change.name, "add", key) for key in change.added)

@@ -45,7 +45,7 @@ class NftablesPlan:
     def __init__(self, states: Sequence[TableState], dataplane: NftablesDataplane, context: RunContext) -> None:
         self._dataplane = dataplane
         self._node, self._options, self._timer = context.node, context.options, context.timer
-        self._states = states
+        self._states, self.table_name = states, dataplane.table
         with self._timer.phase("plan"):
             self._plans = [(one.tool, one.tool.plan(one.current, one.desired)) for one in states]
         #: The plan for each family.

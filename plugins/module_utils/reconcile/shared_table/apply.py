@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 
-from ...netfilter.errors import NetfilterError, ToolError
+from ...netfilter.errors import BusyError, NetfilterError, ToolError
 from ...netfilter.kernel.fingerprint import current_generation
 from ...netfilter.kernel.nft import Nft, TableHandles, read_handles
+from ...netfilter.kernel.repetition import attempts, gave_up
 from ...netfilter.nftables.listing import parse_table
 from ...netfilter.nftables.model import NFT_FAMILIES
 from ...netfilter.nftables.owned_part import part_to_restore
@@ -20,9 +21,6 @@ from ...netfilter.nftables.part_script import flag_script, part_script
 #: By address family.
 Plans = Mapping[str, PartPlan]
 _Handles = Mapping[str, "TableHandles | None"]
-
-#: How often a run plans while other programs change the chains that it edits.
-_ATTEMPTS = 3
 
 
 class SharedTableTool:
@@ -60,7 +58,8 @@ class SharedTableTool:
         plans that are about to be written. It raises an exception to prevent that.
         """
         parts = {family: plan.part for family, plan in plans.items()}
-        for remaining in reversed(range(_ATTEMPTS)):
+        failed_scripts: list[str] = []
+        for _attempt in attempts():
             handles = self._handles(parts)
             if not (self.is_untouched() and _fit(plans, handles)):
                 plans = self.plan(parts)
@@ -74,12 +73,15 @@ class SharedTableTool:
             try:
                 for text in scripts:
                     self._nft.run(text)
+            except BusyError:
+                continue
             except ToolError:
-                if self.is_untouched() or not remaining:
+                if self.is_untouched() or scripts == failed_scripts:
                     raise
+                failed_scripts = scripts
             else:
                 return plans
-        raise NetfilterError(f"table {self.name}: another program has changed it during each of {_ATTEMPTS} attempts")
+        raise NetfilterError(gave_up(f"table {self.name}"))
 
     def _handles(self, parts: Mapping[str, DesiredPart]) -> _Handles:
         return {family: read_handles(NFT_FAMILIES[family], self.name, part.common_chains)
@@ -150,5 +152,6 @@ def _fit(plans: Plans, handles: _Handles) -> bool:
 
 def _essence(plans: Plans, handles: _Handles) -> list[TableHandles | None]:
     """Return the handles without those that the plans do not depend on, which a busy Felix changes all the time."""
-    return [table and table._replace(objects=table.objects if plans[family].changes.after is None else 0)
+    return [table and table._replace(objects=table.objects if plans[family].changes.after is None else 0,
+                                     rules={name: table.rules.get(name, ()) for name in plans[family].names})
             for family, table in handles.items() if plans[family]]

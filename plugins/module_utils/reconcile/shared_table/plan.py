@@ -40,7 +40,7 @@ class SharedTablePlan:
     def __init__(self, parts: Mapping[str, PartPlan], tool: SharedTableTool, dataplane: SharedTableDataplane,
                  context: RunContext) -> None:
         #: The plan for each family. One without changes may know only the chains of this module.
-        self.parts = parts
+        self.parts, self.table_name = parts, tool.name
         self._tool, self._dataplane, self._context = tool, dataplane, context
         context.warnings += [warning for plan in parts.values() for warning in plan.warnings]
 

@@ -26,6 +26,10 @@ class AddressName(NamedTuple):
     optional: Ranges = ()
     #: Whether these are service addresses, which no host has.
     is_service_range: bool = False
+    #: Whether these are the addresses of pods or nodes.
+    is_inside: bool = False
+    #: The floating IP, pool or blocked range, as its module names it, if the change adds, removes or alters it.
+    changed_entry: str = ""
 
 
 def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[AddressName]) -> str:
@@ -40,7 +44,9 @@ def describe_by_names(rules: RuleSet, addresses: Ranges, names: Sequence[Address
         if not inside:
             continue
         missing = subtract(name.addresses, union([inside, name.optional, rules.received]))
-        missing = subtract(missing, union(map(single, rules.named_addresses(missing))))
+        unnamed = subtract(missing, union(map(single, rules.named_addresses(missing))))
+        # An exception of several pods stays whole, although one of them has rules.
+        missing = union(part for part in intervals(missing) if intersect(part, unnamed)) if name.is_inside else unnamed
         if _size(rules, missing) < _size(rules, inside):
             exceptions = f" except {describe_addresses(rules, missing)}" if _size(rules, missing) else ""
             parts.append(name.text + exceptions)
@@ -56,3 +62,11 @@ def _size(rules: RuleSet, addresses: Ranges) -> int:
 def containing(addresses: Ranges, names: Sequence[AddressName]) -> AddressName | None:
     """Return the last name of a kind that has all the addresses."""
     return next((name for name in reversed(names) if name.kind and not subtract(addresses, name.addresses)), None)
+
+
+def changed_entries(addresses: Ranges, names: Sequence[AddressName]) -> list[str]:
+    """Return the changed entries that have some of the addresses; none unless they have all of them together."""
+    touched = [name for name in names if name.changed_entry and intersect(addresses, name.addresses)]
+    if subtract(addresses, union(name.addresses for name in touched)):
+        return []
+    return sorted({name.changed_entry for name in touched})

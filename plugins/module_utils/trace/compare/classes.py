@@ -19,6 +19,8 @@ from ..model.rules import ACCEPT
 
 #: Shares are rounded to this many digits, because the kernel rounds probabilities.
 _DIGITS = 6
+#: How the lists begin in which kube-proxy keeps the clients of an endpoint. Those of firewalls limit rates.
+_AFFINITY_LISTS = ("KUBE-SEP-", "@affinity-")
 
 
 class Outcome(NamedTuple):
@@ -33,6 +35,8 @@ class Outcome(NamedTuple):
     new_source: str = ""
     #: The new source of connections from the receiver to itself.
     new_source_of_itself: str = ""
+    #: Whether later connections of the client get the same receiver.
+    has_affinity: bool = False
 
 
 #: The share of the connections that each outcome has.
@@ -131,7 +135,8 @@ def _outcomes(sent: Packets, ends: Sequence[End]) -> Iterator[Outcome]:
             if len(of_others.get(group, ())) == len(of_itself.get(group, ())) == 1:
                 others, itself = of_others[group], of_itself[group]
                 break
-        yield Outcome(ACCEPT, *_receiver(end.branch, sent), min(others), min(itself))
+        has_affinity = any(entry.startswith(_AFFINITY_LISTS) for entry in end.branch.recent)
+        yield Outcome(ACCEPT, *_receiver(end.branch, sent), min(others), min(itself), has_affinity)
 
 
 def _receiver(branch: Branch, sent: Packets) -> tuple[Ranges, Ranges]:

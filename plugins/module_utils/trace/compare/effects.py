@@ -5,57 +5,85 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections import defaultdict
+from collections.abc import Callable
+from itertools import product
 from typing import TYPE_CHECKING
 
+from ...text_enum import TextEnum
 from ..model.rules import ACCEPT, DROP, REJECT
 
 if TYPE_CHECKING:
     from .classes import Outcome, Shares
 
-#: What happens to connections. ``DELIVERED``: an endpoint gets them. ``UNTRANSLATED``: they keep their destination.
-DELIVERED, UNTRANSLATED, DROPPED, REJECTED, UNKNOWN = "delivered", "untranslated", "dropped", "rejected", "unknown"
-#: Other effects of a change. ``REFUSED``: connections are rejected that were dropped, or the reverse.
-UNMASQUERADED, MASQUERADED, ENDPOINTS, REFUSED = "unmasqueraded", "masqueraded", "endpoints", "refused"
-#: Connections to addresses that no host has are no longer dropped or rejected. They can loop.
-UNBLOCKED = "unblocked"
-#: All effects, the most harmful first.
-EFFECTS = (DROPPED, REJECTED, UNTRANSLATED, UNKNOWN, UNMASQUERADED, UNBLOCKED, MASQUERADED, ENDPOINTS, DELIVERED,
-           REFUSED)
 
-_RESULTS = {DROP: DROPPED, REJECT: REJECTED}
+class Effect(TextEnum):
+    """What happens to connections, or how that changes. The most harmful effect is first."""
+
+    DROPPED = "dropped"
+    REJECTED = "rejected"
+    #: They keep their destination.
+    UNTRANSLATED = "untranslated"
+    UNKNOWN = "unknown"
+    UNMASQUERADED = "unmasqueraded"
+    #: Connections to addresses that no host has are no longer dropped or rejected. They can loop.
+    UNBLOCKED = "unblocked"
+    MASQUERADED = "masqueraded"
+    ENDPOINTS = "endpoints"
+    #: Clients begin or cease to keep their endpoint.
+    AFFINITY = "affinity"
+    #: An endpoint gets them.
+    DELIVERED = "delivered"
+    #: Connections are rejected that were dropped, or the reverse.
+    REFUSED = "refused"
+
+
+STOPS = frozenset({Effect.DROPPED, Effect.REJECTED})
+_RESULTS = {DROP: Effect.DROPPED, REJECT: Effect.REJECTED}
 #: Differences between shares that come from rounding in the kernel are smaller.
 _TOLERANCE = 0.001
 
 
-def result_of(outcome: Outcome) -> str:
+def result_of(outcome: Outcome) -> Effect:
     """Return what happens to connections."""
     if outcome.verdict != ACCEPT:
-        return _RESULTS.get(outcome.verdict, UNKNOWN)
-    return DELIVERED if outcome.address else UNTRANSLATED
+        return _RESULTS.get(outcome.verdict, Effect.UNKNOWN)
+    return Effect.DELIVERED if outcome.address else Effect.UNTRANSLATED
 
 
-def effects(before: Shares, after: Shares, is_unused: bool = False) -> tuple[str, ...]:
+def effects(before: Shares, after: Shares, is_unused: bool = False) -> tuple[Effect, ...]:
     """Return the effects of a change, the most harmful first. ``is_unused``: no host has the destination."""
 
-    def grows(results: Iterable[str]) -> bool:
-        old, new = (_share(shares, lambda one: result_of(one) in results) for shares in (before, after))
+    def grows(*results: Effect) -> bool:
+        old, new = (_share(shares, lambda outcome: result_of(outcome) in results) for shares in (before, after))
         return new > old + _TOLERANCE
 
-    found = {result for result in (DROPPED, REJECTED, UNKNOWN, DELIVERED) if grows((result,))}
-    if not _loses(before, after) and found & {DROPPED, REJECTED}:
-        found = found - {DROPPED, REJECTED} | {REFUSED}
-    if grows((UNTRANSLATED,)):
-        if not grows((UNTRANSLATED, DELIVERED)):
+    changes = set(filter(grows, (*STOPS, Effect.UNKNOWN, Effect.DELIVERED)))
+    if not _loses(before, after) and changes & STOPS:
+        changes = changes - STOPS | {Effect.REFUSED}
+    if grows(Effect.UNTRANSLATED):
+        if not grows(Effect.UNTRANSLATED, Effect.DELIVERED):
             # An endpoint got these connections before.
-            found.add(UNTRANSLATED)
+            changes.add(Effect.UNTRANSLATED)
         else:
-            found.add(UNBLOCKED if is_unused else DELIVERED)
-    if not found:
-        found = _source_effects(before, after)
-    if not found or (DELIVERED not in found and _endpoints(before) != _endpoints(after) and _endpoints(after)):
-        found.add(ENDPOINTS)
-    return tuple(name for name in EFFECTS if name in found)
+            changes.add(Effect.UNBLOCKED if is_unused else Effect.DELIVERED)
+    if not changes:
+        changes = _source_effects(before, after)
+    if _endpoints(before) and _endpoints(after) and has_affinity(before) != has_affinity(after):
+        changes.add(Effect.AFFINITY)
+    if not changes or (Effect.DELIVERED not in changes and _endpoints(after) not in ({}, _endpoints(before))):
+        changes.add(Effect.ENDPOINTS)
+    return tuple(effect for effect in Effect if effect in changes)
+
+
+def has_affinity(shares: Shares) -> bool:
+    """Return whether clients keep their endpoint."""
+    return any(outcome.has_affinity for outcome in shares)
+
+
+def new_sources(shares: Shares) -> set[str]:
+    """Return the source addresses that rules give to connections."""
+    return {outcome.new_source for outcome in shares} - {""}
 
 
 def _loses(before: Shares, after: Shares) -> bool:
@@ -68,12 +96,16 @@ def _share(shares: Shares, applies: Callable[[Outcome], bool]) -> float:
     return sum(share for outcome, share in shares.items() if applies(outcome))
 
 
-def _source_effects(before: Shares, after: Shares) -> set[str]:
-    """Return whether more or fewer connections get a new source."""
-    changes = [_share(after, changed) - _share(before, changed) for changed in (
-        lambda one: bool(one.new_source), lambda one: bool(one.new_source_of_itself))]
-    return ({UNMASQUERADED} if min(changes) < -_TOLERANCE else set()) | (
-        {MASQUERADED} if max(changes) > _TOLERANCE else set())
+def _source_effects(before: Shares, after: Shares) -> set[Effect]:
+    """Return whether fewer connections get a new source, and whether more do or they get another one."""
+    # What an endpoint sees of itself can only be compared for the same endpoints.
+    fields = ["new_source", "new_source_of_itself"] if _endpoints(before) == _endpoints(after) else ["new_source"]
+    growth: dict[tuple[str, str], float] = defaultdict(float)
+    for sign, shares in ((-1, before), (1, after)):
+        for (outcome, share), field in product(shares.items(), fields):
+            growth[field, getattr(outcome, field)] += sign * share
+    return {Effect.MASQUERADED if source else Effect.UNMASQUERADED
+            for (_field, source), share in growth.items() if share > _TOLERANCE}
 
 
 def _endpoints(shares: Shares) -> dict[object, float]:

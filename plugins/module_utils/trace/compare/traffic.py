@@ -12,6 +12,9 @@ from ..evaluate.rule_set import RuleSet
 from ..model.ranges import ANY, Ranges
 from .address_names import AddressName
 
+#: The label of connections to a port of the node that an endpoint no longer gets.
+PORT_CLOSES = "the port closes"
+
 
 class KnownAddresses(NamedTuple):
     """What rules do not tell about the addresses of one family."""
@@ -53,6 +56,13 @@ def unfinished_of(traffic: Mapping[str, Any]) -> str:
     if traffic.get("complete", True):
         return ""
     return f"not all connections were compared ({traffic.get('unfinished') or 'too many destinations'})"
+
+
+def foreign_source_warnings(traffic: Mapping[str, Any]) -> list[str]:
+    """Return a warning for each new source address in a field ``traffic`` that the node does not have."""
+    sources = {source for change in traffic["changes"] for source in change.get("foreign_sources", ())}
+    return [f"connections get the source {source}, which is not an address of this node. Their replies go elsewhere, "
+            "unless the network routes that address to this node" for source in sorted(sources)]
 
 
 def subject_of(change: Mapping[str, Any]) -> str:

@@ -13,6 +13,8 @@ from .rules import ACCEPT, CONTINUE, DROP, Verdict
 from .splits import divide_by_translation
 from .values import LOOPBACK, network_ranges
 
+#: What ``Branch.new_source`` is after masquerading.
+NODE_ADDRESS = "the address of this node"
 ALL_BITS = 0xFFFFFFFF
 _LOOPBACK_ADDRESS = {IPV4: network_ranges("127.0.0.1"), IPV6: network_ranges("::1")}
 
@@ -63,4 +65,4 @@ def masquerade(branch: Branch, host: Host, port: Ranges, random: bool) -> list[V
     addresses = subtract(host.local, LOOPBACK[host.family])
     if host.routing and branch.route:
         addresses = host.routing.own_address(branch.route, branch.packets.destination) or addresses
-    return translate_source(branch, "the address of this node", addresses, port, random)
+    return translate_source(branch, NODE_ADDRESS, addresses, port, random)

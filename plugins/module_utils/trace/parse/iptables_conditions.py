@@ -31,7 +31,7 @@ _PORTS = {"--sport": field.SOURCE_PORT, "--dport": field.DESTINATION_PORT, "--sp
 def conditions_of(rule: Meaning, host: Host) -> Iterator[Condition]:
     """Yield the conditions of a rule."""
     for option in sorted(rule.head, key=lambda one: "dspio".find(one[0][1])):
-        yield _condition(option, _head(option, host))
+        yield _condition(option, _head(option))
     for match in rule.matches:
         if match.name != "comment":
             yield from _of_match(match, host)
@@ -64,7 +64,7 @@ def _condition(option: Option, split: Split | None, match: str = "") -> Conditio
 
 # --- addresses, interfaces and the protocol ---
 
-def _head(option: Option, host: Host) -> Split | None:
+def _head(option: Option) -> Split | None:
     name, _negated, values = option
     if name == "-f":
         # Fragments are put together before the first rule.

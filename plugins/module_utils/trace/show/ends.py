@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, NamedTuple
 
 from ..compare.classes import Outcome, PacketClass
-from ..compare.effects import DELIVERED, result_of
+from ..compare.effects import Effect, result_of
 from ..evaluate.connection import Exchange
 from ..evaluate.path import End, as_sent
 from ..model.describe import describe_addresses, describe_endpoint, describe_interfaces, describe_ports
@@ -107,7 +107,7 @@ def distinctions(host: Host, some: Sequence[Ending], all_of_them: Sequence[Endin
     return found
 
 
-def _result(end: End) -> str:
+def _result(end: End) -> Effect:
     first = end.branch.request or end.branch
     return result_of(Outcome(end.verdict, end.branch.packets.destination if first.original else ()))
 
@@ -116,9 +116,9 @@ def _text(host: Host, exchange: Exchange, cause: str) -> str:
     end = exchange.request
     branch, result, route = end.branch, _result(end), end.branch.route
     if end.verdict != ACCEPT:
-        return result if exchange.deciding_step.table else f"{result}, because {exchange.deciding_step.rule}"
+        return result.value if exchange.deciding_step.table else f"{result}, because {exchange.deciding_step.rule}"
     place = describe_endpoint(host, branch.packets.destination, branch.packets.destination_port)
-    if result == DELIVERED:
+    if result == Effect.DELIVERED:
         text = f"translated to {place}"
     elif end.is_local or (route and not route.gateway and not route.network.endswith("/0")):
         text = f"delivered to {place}"

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import APPEND, HEAD, INSERT, IPV4, Jump
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.jumps import Placement, place_jumps
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.text import target_of
@@ -90,6 +91,7 @@ def cases(draw: st.DrawFn) -> Case:
     return before, jumps, draw(st.sampled_from(((), ("TOL-",))))
 
 
+@pytest.mark.slow
 @settings(max_examples=500)
 @given(cases())
 def test_f032_placed_jumps_do_not_move_again(case: Case) -> None:
@@ -110,6 +112,7 @@ def test_f041_foreign_rules_keep_their_order(case: Case) -> None:
     assert placement.deleted <= set(before)
 
 
+@pytest.mark.slow
 @settings(max_examples=500)
 @given(cases())
 def test_f032_every_jump_exists_once_and_in_its_place(case: Case) -> None:

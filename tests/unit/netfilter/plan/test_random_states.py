@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections import Counter
 
+import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import Chain, DesiredTable, Table, Tables
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import FamilyPlan, plan_family
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.undo import undo
@@ -38,6 +39,7 @@ def test_second_plan_is_empty(case: Case) -> None:
     assert again.warnings == plan.warnings
 
 
+@pytest.mark.slow
 @MANY
 @given(cases())
 def test_all_desired_chains_exist(case: Case) -> None:
@@ -57,6 +59,7 @@ def _comparable(rules: list[str], chain: Chain) -> object:
     return Counter(rules[:body]), Counter(rules[body:])
 
 
+@pytest.mark.slow
 @MANY
 @given(cases())
 def test_all_desired_jumps_exist_once_and_no_others(case: Case) -> None:
@@ -67,6 +70,7 @@ def test_all_desired_jumps_exist_once_and_no_others(case: Case) -> None:
             assert Counter(rules) == Counter(saved(jump.rule) for jump in table.jumps if jump.parent == parent)
 
 
+@pytest.mark.slow
 @MANY
 @given(cases())
 def test_stale_chains_remain_only_if_foreign_rules_use_them(case: Case) -> None:
@@ -131,6 +135,7 @@ def test_packets_see_either_the_old_or_the_new_rules_of_a_table(case: Case) -> N
                 assert visible == reachable(after[name])
 
 
+@pytest.mark.slow
 @MANY
 @given(cases())
 def test_f020_only_owned_chains_are_declared_and_only_once(case: Case) -> None:
@@ -172,6 +177,7 @@ def test_undo_restores_the_old_state_after_any_number_of_steps(run: tuple[Case, 
     assert not undo(plan, node.tables)
 
 
+@pytest.mark.slow
 @MANY
 @given(interrupted_runs(), st.data())
 def test_undo_keeps_new_foreign_rules(run: tuple[Case, FamilyPlan, Kernel], data: st.DataObject) -> None:

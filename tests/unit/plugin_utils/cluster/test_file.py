@@ -15,8 +15,8 @@ from typing import Any
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.file import load_items
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import reduce_files
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.file import load_items
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import reduce_files
 
 
 def _loader(text: str) -> Callable[[Path], list[Any]]:

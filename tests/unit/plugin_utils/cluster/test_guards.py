@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import Guards, SnapshotFolder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import Guards, SnapshotFolder
 
 
 @pytest.mark.parametrize("damaged", [False, True])

@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.host_nodes import InventoryHost, NodeIndex
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.host_nodes import InventoryHost, NodeIndex
 
 ADDRESSES = {"node1": ["192.0.2.1", "2001:db8::1", "198.51.100.1"], "node2": ["192.0.2.2", "198.51.100.1"],
              "node3.a.example": ["127.0.0.1"], "node4.a.example": ["rack-7.example"], "node4.b.example": [], "192": []}

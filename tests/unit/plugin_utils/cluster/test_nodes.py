@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.fields import ObjectError
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.nodes import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.nodes import (
     describe_nodes,
     group_names,
     internal_ip,

@@ -11,14 +11,14 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.overlaps import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.overlaps import (
     POOL,
     Range,
     find_overlaps,
     read_ranges,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.selection import title
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.snapshot import Guards, SnapshotFolder
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.selection import title
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.snapshot import Guards, SnapshotFolder
 
 
 def pool(name: str, cidr: Any) -> dict[str, Any]:
@@ -94,6 +94,7 @@ def test_one_pass_finds_the_same_as_comparing_all_pairs() -> None:
         assert len(texts) == expected
 
 
+@pytest.mark.slow
 def test_messages_about_ten_thousand_nodes_are_limited() -> None:
     nodes = [host(f"n{number}", f"192.{number >> 16}.{number >> 8 & 255}.{number & 255}") for number in range(10000)]
     assert found(*nodes, node_networks=("192.0.0.0/8",)) == []

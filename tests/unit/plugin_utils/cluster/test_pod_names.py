@@ -6,7 +6,7 @@ from __future__ import annotations
 from pathlib import Path
 from typing import Any
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.pod_names import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.pod_names import (
     name_endpoints,
     pod_names,
     read_pod_names,

@@ -14,7 +14,7 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.reduce import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.reduce import (
     ReducedFile,
     reduce_files,
     reduce_objects,

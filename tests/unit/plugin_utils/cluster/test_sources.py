@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 import yaml
 from ansible_collections.metal.nodenet.plugins.module_utils.cluster.file import ClusterFileError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.cluster.sources import load_cluster
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.cluster.sources import load_cluster
 from support.builders import endpoint_slice, kubernetes_node, service
 
 

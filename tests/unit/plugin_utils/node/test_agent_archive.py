@@ -9,7 +9,7 @@ import subprocess
 import sys
 from collections import Counter
 
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.agent_archive import agent_archive
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.agent_archive import agent_archive
 
 PRINT_COMPILED = """import runpy, sys
 sys.addaudithook(lambda event, arguments: event == "compile" and print(arguments[1], file=sys.stderr))

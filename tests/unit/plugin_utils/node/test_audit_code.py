@@ -14,7 +14,7 @@ from pathlib import Path
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils import packed_code
 from ansible_collections.metal.nodenet.plugins.modules.node_audit import PACKED_MODULES
-from ansible_collections.metal.nodenet.plugins.plugin_utils.node.audit_code import sources_of
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.audit.audit_code import sources_of
 
 _FOLDER = Path(packed_code.__file__).parent
 #: The controller's time per host grows with this. Check tests/bench/controller.py before you raise it.
@@ -54,6 +54,7 @@ def test_only_comments_docstrings_and_types_are_left_out(sources):
         assert _without_docstrings(source) == _without_docstrings((_FOLDER / path).read_text(encoding="utf-8")), path
 
 
+@pytest.mark.slow
 def test_all_files_can_be_imported_without_the_collection(sources, tmp_path):
     # That file needs Ansible, which the module has.
     names = {path.removesuffix(".py").removesuffix("/__init__").replace("/", ".") for path in sources

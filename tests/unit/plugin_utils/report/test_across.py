@@ -11,11 +11,11 @@ from datetime import datetime, timezone
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import NO_ROUTE
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.summary import Fact
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across import all_checks
-from ansible_collections.metal.nodenet.plugins.plugin_utils.across.check import AcrossCheck
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import without_ignored
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import read_audit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across import all_checks
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.across.check import AcrossCheck
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.acceptance import without_ignored
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import read_audit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import (
     audit_data,
     merge_audits,
     slice_stats,

@@ -11,11 +11,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.audit.drift import findings_of
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.detect import PROXY_SILENT
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.drift import findings_of
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.reconcile import OTHER_PROGRAM
 from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.result import RunResult
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, format_audit, read_audit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, format_audit, read_audit
 
 NOW = datetime(2026, 12, 17, 3, 0, tzinfo=timezone.utc)
 VERSION = {"detected": {"layout": {"value": "1.37", "source": "running kube-proxy"}}}

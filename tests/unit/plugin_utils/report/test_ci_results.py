@@ -10,26 +10,25 @@ from xml.etree import ElementTree
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.stored.format import NewerFormatError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.all_codes import audit_codes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import (
-    audit_fails_on,
-    failure_message,
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_table
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.outcome import (
+    plan_cases,
     plan_fails_on,
     plan_failure_message,
+)
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.earlier_files import remove_report
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.junit import format_junit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.all_codes import audit_codes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.acceptance import (
+    audit_fails_on,
+    failure_message,
     without_ignored,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_markdown import format_audit_markdown
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.earlier_files import remove_report
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_table
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.junit import (
-    audit_cases,
-    format_junit,
-    plan_cases,
-    readiness_cases,
-)
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.readiness import read_readiness
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_markdown import format_audit_markdown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.cases import audit_cases, readiness_cases
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.readiness import read_readiness
 from support.markdown import MARKUP, markup_in
 from support.reports import junit_outcomes, record
 

@@ -9,15 +9,15 @@ from datetime import datetime, timezone
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.trace.compare.rows import traffic_of
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import format_audit, read_audit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.diff import with_explained_diff
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_markdown, format_table
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import plan_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.diagram import draw_diagram
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.services import Frontend
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import AUDIT, PLAN, Outcome
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_markdown, format_table
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.page import plan_page
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.diff import with_explained_diff
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.diagram import draw_diagram
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.services import Frontend
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import AUDIT, PLAN, Outcome
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import format_audit, read_audit
 from support.policy_nodes import changed_node
 from support.reports import build_result, build_service, record
 

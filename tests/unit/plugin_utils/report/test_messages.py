@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.drops import BLOCKED
 from ansible_collections.metal.nodenet.plugins.module_utils.finding import PLAIN_WARNING
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import Audit, Verdict
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_markdown import format_audit_markdown
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import audit_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_page
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_markdown import format_audit_markdown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.page import audit_page
 
 
 def audit_of(**findings):

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The content of the HTML page. tests/integration/test_report_page.py opens it in a browser."""
+"""The content of the HTML page. tests/integration/change/test_report_page.py opens it in a browser."""
 
 from __future__ import annotations
 
@@ -11,18 +11,18 @@ from typing import Any
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.diff_entry import DiffEntry, Section
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import plan_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.diagram import Diagram, draw_diagram
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.rules import changed_chains
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.services import service_changes
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.text import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.page import plan_page
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.diagram import Diagram, draw_diagram
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.rules import changed_chains
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.services import service_changes
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.text import (
     format_percent,
     shorten,
     show_invisible,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import PLAN
 from support.reports import Part, build_result, build_service, record
 
 WEB = build_service("default/web:http", "10.96.0.80:80", ["10.1.0.1:80", "10.1.0.2:80"], ["10.1.0.2:80", "10.1.0.3:80"])
@@ -162,6 +162,7 @@ def test_paths_in_circles_are_drawn(tmp_path: Path) -> None:
 
 # --- the page ---
 
+@pytest.mark.slow
 def test_a_large_plan_is_a_small_page(tmp_path: Path) -> None:
     for number in range(20):
         # Each group has 100 services that no other group has.

@@ -10,17 +10,17 @@ from datetime import datetime, timezone
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.audit.comparison import CALICO_NOT_FOUND
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.acceptance import without_ignored
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import format_audit, read_audit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_file import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.page.render import render_page
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.acceptance import without_ignored
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import format_audit, read_audit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import (
     audit_data,
     merge_audits,
     slice_stats,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit_markdown import format_audit_markdown
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.junit import audit_cases
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.content import audit_page
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.page.render import render_page
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_markdown import format_audit_markdown
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.cases import audit_cases
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.page import audit_page
 
 ABOUT = {"created": "2026-01-02T03:04:05Z", "source": "file"}
 NO_POOLS = {"not_compared": "the input has no IPPool"}

@@ -10,8 +10,11 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.readiness import format_readiness, read_readiness
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import ReportError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.readiness import (
+    format_readiness,
+    read_readiness,
+)
 
 
 def finding(kind: str, service: str = "", port: int = 0, address: str = "") -> dict[str, Any]:

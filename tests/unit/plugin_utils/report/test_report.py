@@ -23,14 +23,15 @@ from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.p
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.nftables.summary import table_diff
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.diff import rule_diffs
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import ReportError, read_fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import (
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import (
     format_markdown,
     format_summary,
     format_table,
     plan_data,
 )
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.host_ranges import compact_hosts
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.groups import ReportError
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from support.reports import diff_fields, record
 
 

@@ -10,10 +10,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.audit import format_audit, read_audit
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.fleet import read_fleet
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.formats import format_markdown, format_table
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.traffic import PLAN
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.formats import format_markdown, format_table
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.traffic import PLAN
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import format_audit, read_audit
 from support.reports import build_result, build_service, record
 
 GONE = build_service("shop/cart:http", "10.96.0.9:80", ["10.244.1.5:80"], [])

@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.plugin_utils.report.window import describe_window
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.window import describe_window
 
 DEFAULTS = {"strict": False, "batches": 1, "guard": True, "guard_timeout": 120, "probes": [], "probe_tasks": ""}
 WINDOW = {"inventory": [], "hosts": "all", "limit": "", "refusals": [],

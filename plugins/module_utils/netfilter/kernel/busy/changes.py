@@ -30,8 +30,11 @@ class Changes:
     sets: set[str] = field(default_factory=set)
     #: Sets whose elements have changed.
     elements: set[str] = field(default_factory=set)
-    #: A named counter or a similar object was created or deleted.
+    #: A named counter, a flowtable or a similar object was created or deleted.
     objects: bool = False
+
+    def __bool__(self) -> bool:
+        return self.everything or self.objects or bool(self.chains or self.sets or self.elements)
 
 
 class ChangeMonitor(Netlink):

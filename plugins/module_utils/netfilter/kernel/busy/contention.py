@@ -14,11 +14,12 @@ from collections import deque
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 
-from ...errors import ToolError
+from ...errors import BusyError, ToolError, ToolTimeoutError
 from ..netlink import nft_generation
 from ..process import ToolResult, run_tool
 from .private_copy import read_copy, write_through_copy
 from .scope import CopyError, Scope
+from .tool_input import TableInput
 
 #: A tool is ended when this many looks, about ten a second, have seen a change. To end a read has no consequence.
 #: To end a write means to plan again. The last attempt is for a node on which no copy can be made.
@@ -27,10 +28,6 @@ _READ_PATIENCE, _WRITE_PATIENCE, _LAST_PATIENCE = 3, 20, 200
 _BUSY_CHANGES, _BUSY_RATE = 5, 3.0
 #: What "recently" means, in seconds.
 _RECENT = 15.0
-
-
-class BusyError(ToolError):
-    """A tool was ended because other programs kept changing nftables. A write may or may not be in the kernel."""
 
 
 class _Activity:
@@ -69,22 +66,29 @@ _activity = _Activity()
 
 def read(argv: Sequence[str], text: str | None, scopes: Sequence[Scope]) -> ToolResult:
     """Run a command that changes nothing. Raises ``ToolError``."""
-    with suppress(BusyError):
+    transactions = _activity.sample()
+    try:
         return _run_directly(argv, text, _READ_PATIENCE)
+    except ToolError as error:
+        # A change can also make a tool fail, for example if the ipset of a rule that it has read is destroyed.
+        has_changed = isinstance(error, BusyError) or _activity.sample() != transactions
+        if isinstance(error, ToolTimeoutError) or not has_changed:
+            raise
     try:
         return read_copy(argv, text, scopes)
     except CopyError as error:
         return _run_directly(argv, text, _LAST_PATIENCE, f". A private copy of the rules did not help: {error}")
 
 
-def write(argv: Sequence[str], text: str, scopes: Callable[[], Sequence[Scope]], transactions: int) -> int:
+def write(argv: Sequence[str], text: str, parse: Callable[[str], Sequence[TableInput]], transactions: int) -> int:
     """Run a command that commits this many transactions. Return how many it took. Raises ``ToolError``.
 
-    After a ``BusyError``, the caller can read the rules, plan again and write once more. That write uses a copy.
+    ``parse``: returns what the input asks for. After a ``BusyError``, the caller can read the rules, plan again and
+    repeat the write, which then uses a copy.
     """
     if _activity.is_busy():
         try:
-            transactions = write_through_copy(argv, text, scopes())
+            transactions = write_through_copy(argv, text, parse(text))
         except CopyError as error:
             _run_directly(argv, text, _LAST_PATIENCE, f". A private copy of the rules did not help: {error}")
     else:

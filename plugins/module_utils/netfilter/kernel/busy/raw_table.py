@@ -14,15 +14,13 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from .. import nf_tables as nf
-from ..netlink import Netlink, attributes, name_attribute, table_objects, table_request, text_of
-from ..nft_messages import Fields, fields_of, is_anonymous, sets_of
-from .changes import ChangeMonitor, Changes
-from .scope import CopyError, Scope
+from ..netlink import Netlink, attribute, attributes, name_attribute, table_objects, table_request, text_of
+from ..nft_messages import Fields, fields_of, is_anonymous, number_of, sets_of, uses_extension
+from .changes import Changes
+from .scope import Scope
 
-#: How often changed parts are read again.
-_MAX_ROUNDS = 200
-#: How often a whole table is read, and how often the elements of one set. A large set that changes all the time, such
-#: as a list of banned addresses, is taken as it was last read.
+#: How often the elements of one set are read. A large set that changes all the time, such as a list of banned
+#: addresses, is taken as it was last read.
 _MAX_READS = 4
 
 
@@ -54,11 +52,18 @@ class RawTable:
     sets: dict[str, RawSet] = field(default_factory=dict)
     #: Named counters and the like, by handle.
     objects: dict[bytes, Fields] = field(default_factory=dict)
+    flowtables: list[Fields] = field(default_factory=list)
 
     def rules(self) -> Iterator[Fields]:
         """Yield all rules."""
         for chain in self.chains.values():
             yield from chain.rules
+
+    def all_sets(self) -> Iterator[RawSet]:
+        """Yield the named and the anonymous sets."""
+        yield from self.sets.values()
+        for chain in self.chains.values():
+            yield from chain.sets.values()
 
 
 class TableReader:
@@ -67,89 +72,114 @@ class TableReader:
     def __init__(self, link: Netlink, scope: Scope) -> None:
         self._link, self._scope = link, scope
         self._request = table_request(scope.family, scope.table)
-        self._table = RawTable()
         self._reads_of_set: Counter[str] = Counter()
+        #: What has been read.
+        self.table = RawTable()
+        #: Becomes True when a rule is read that uses an ipset.
+        self.has_met_ipset = False
 
     def read(self) -> RawTable:
         """Return the table. That is its state at one moment only if nobody changes it."""
         scope = self._scope
-        table = self._table = RawTable(self._get(nf.GET_TABLE) or {})
+        table = self.table = RawTable(self._get(nf.GET_TABLE) or {})
         if not table.fields:
             return table
-        for fields in table_objects(scope.family, scope.table, nf.GET_SET):
-            if not is_anonymous(fields):
-                table.sets[text_of(fields[nf.SET_NAME])] = self._with_elements(fields)
         self._read_objects()
         if scope.chains is None:
+            for fields in table_objects(scope.family, scope.table, nf.GET_SET):
+                if not is_anonymous(fields):
+                    table.sets[text_of(fields[nf.SET_NAME])] = self._named_set(fields)
             for fields in table_objects(scope.family, scope.table, nf.GET_CHAIN):
                 table.chains[text_of(fields[nf.CHAIN_NAME])] = self._with_rules(fields)
         else:
-            for name in sorted({*scope.chains, *scope.known_chains}):
+            for name in sorted({*scope.sets, *scope.known_objects}):
+                self._read_set(name)
+            for name in sorted({*scope.chains, *scope.counted_chains, *scope.known_chains}):
                 self._read_chain(name)
         return table
 
-    def read_consistently(self, monitor: ChangeMonitor) -> RawTable:
-        """Return the table as it was in the last generation that the monitor has seen."""
-        changes, whole_reads = Changes(everything=True), 0
-        for _round in range(_MAX_ROUNDS):
-            if changes.everything:
-                whole_reads += 1
-                if whole_reads > _MAX_READS:
-                    break
-                self.read()
-            else:
-                self._read_changed(changes)
-            changes = monitor.take()
-            changes.elements = {name for name in changes.elements
-                                if name in self._table.sets and self._reads_of_set[name] < _MAX_READS}
-            if not (changes.elements or changes.sets or changes.objects or self.affects_rules(changes)):
-                return self._table
-        raise CopyError(f"table {self._scope.family} {self._scope.table} has changed during each attempt to read it")
+    def outdated(self, changes: Changes) -> Changes:
+        """Return those of the changes that must be read again."""
+        scope = self._scope
+        return Changes(changes.everything, set(filter(scope.has_chain, changes.chains)),
+                       {name for name in changes.sets if name in self.table.sets or scope.has_set(name)},
+                       {name for name in changes.elements if 0 < self._reads_of_set[name] < _MAX_READS},
+                       changes.objects)
 
-    def affects_rules(self, changes: Changes) -> bool:
-        """Return whether the table itself has changed, or one of the chains whose rules are read."""
-        return changes.everything or any(map(self._needs_rules, changes.chains))
-
-    def _needs_rules(self, chain: str) -> bool:
-        return self._scope.chains is None or chain in self._scope.chains
-
-    def _read_changed(self, changes: Changes) -> None:
+    def read_again(self, changes: Changes) -> None:
+        """Bring :attr:`table` up to date with a result of :meth:`outdated`."""
+        if changes.everything:
+            self.read()
+            return
         for name in changes.sets | changes.elements:
-            fields = self._get(nf.GET_SET, name_attribute(nf.SET_NAME, name))
-            if fields is None or is_anonymous(fields):
-                self._table.sets.pop(name, None)
-            else:
-                self._table.sets[name] = self._with_elements(fields)
+            self._read_set(name)
         if changes.objects:
             self._read_objects()
-        for name in filter(self._needs_rules, changes.chains):
+        for name in changes.chains:
             self._read_chain(name)
 
     def _read_objects(self) -> None:
-        self._table.objects = {fields[nf.OBJECT_HANDLE]: fields
-                               for fields in table_objects(self._scope.family, self._scope.table, nf.GET_OBJECT)}
+        scope, table = self._scope, self.table
+        has_whole_rules = scope.chains is None or bool(scope.chains)
+        table.objects = {fields[nf.OBJECT_HANDLE]: fields
+                         for fields in table_objects(scope.family, scope.table, nf.GET_OBJECT)
+                         if has_whole_rules or text_of(fields[nf.OBJECT_NAME]) in scope.known_objects}
+        if has_whole_rules:
+            table.flowtables = list(table_objects(scope.family, scope.table, nf.GET_FLOWTABLE))
+
+    def _read_set(self, name: str) -> None:
+        fields = self._get(nf.GET_SET, name_attribute(nf.SET_NAME, name))
+        if fields is None or is_anonymous(fields):
+            self.table.sets.pop(name, None)
+        else:
+            self.table.sets[name] = self._named_set(fields)
+
+    def _named_set(self, fields: Fields) -> RawSet:
+        """Return a set, with its elements if the scope has them.
+
+        A write never gets elements that come and go by themselves. They would expire in the copy, where no packet
+        renews them, and that would look as if the tool had deleted them.
+        """
+        name = text_of(fields[nf.SET_NAME])
+        is_volatile = number_of(fields, nf.SET_FLAGS) & (nf.TIMEOUTS | nf.DYNAMIC)
+        if self._scope.chains is not None and (is_volatile or name not in self._scope.sets):
+            return RawSet(fields, {})
+        self._reads_of_set[name] += 1
+        return self._with_elements(fields)
 
     def _read_chain(self, name: str) -> None:
         fields = self._get(nf.GET_CHAIN, name_attribute(nf.CHAIN_NAME, name))
         if fields is None:
-            self._table.chains.pop(name, None)
+            self.table.chains.pop(name, None)
         else:
-            self._table.chains[name] = self._with_rules(fields) if self._needs_rules(name) else RawChain(fields)
+            self.table.chains[name] = self._with_rules(fields) if self._scope.has_rules_of(name) else RawChain(fields)
 
     def _with_rules(self, fields: Fields) -> RawChain:
-        chain = RawChain(fields, self._list(nf.GET_RULE, name_attribute(nf.RULE_CHAIN, text_of(fields[nf.CHAIN_NAME]))))
-        for name in {name for rule in chain.rules for name in sets_of(rule)} - self._table.sets.keys():
-            set_fields = self._get(nf.GET_SET, name_attribute(nf.SET_NAME, name))
-            if set_fields is not None and is_anonymous(set_fields):
-                chain.sets[name] = self._with_elements(set_fields)
+        name = text_of(fields[nf.CHAIN_NAME])
+        rules = self._list(nf.GET_RULE, name_attribute(nf.RULE_CHAIN, name))
+        if self._scope.chains is not None and name not in self._scope.chains:
+            return RawChain(fields, [{kind: rule[kind] for kind in (nf.RULE_CHAIN, nf.RULE_HANDLE)} for rule in rules])
+        self.has_met_ipset = self.has_met_ipset or any(uses_extension(rule, b"set\0", b"SET\0") for rule in rules)
+        chain = RawChain(fields, rules)
+        for set_name in {used for rule in rules for used in sets_of(rule)} - self.table.sets.keys():
+            set_fields = self._get(nf.GET_SET, name_attribute(nf.SET_NAME, set_name))
+            if set_fields is None:
+                continue  # The chain has changed, which the monitor tells.
+            if is_anonymous(set_fields):
+                chain.sets[set_name] = self._with_elements(set_fields)
+            else:
+                self.table.sets[set_name] = self._named_set(set_fields)
         return chain
 
     def _with_elements(self, fields: Fields) -> RawSet:
-        name = text_of(fields[nf.SET_NAME])
-        self._reads_of_set[name] += 1
         elements = [dict(attributes(element))
-                    for part in self._list(nf.GET_ELEMENTS, name_attribute(nf.SET_NAME, name))
+                    for part in self._list(nf.GET_ELEMENTS, attribute(nf.SET_NAME, fields[nf.SET_NAME]))
                     for _kind, element in attributes(part.get(nf.SET_ELEMENTS, b""))]
+        for element in elements:
+            # A packet can prolong an element beyond its timeout, but the kernel does not create such an element.
+            timeout = number_of(element, nf.ELEMENT_TIMEOUT) or number_of(fields, nf.SET_TIMEOUT)
+            if number_of(element, nf.ELEMENT_EXPIRATION) > timeout:
+                del element[nf.ELEMENT_EXPIRATION]
         # The end of an interval has a flag. It precedes an interval that begins with the same key.
         elements.sort(key=lambda element: (element.get(nf.ELEMENT_KEY, b""), nf.ELEMENT_FLAGS not in element))
         return RawSet(fields, {tuple(element.get(kind, b"") for kind in (

@@ -15,7 +15,17 @@ from ...model import IPV4, IPV6
 from .. import nf_tables as nf
 from ..native_rules import kind_of
 from ..netlink import Message, attribute, table_request, text_of
-from ..nft_messages import Fields, encode, expressions_of, has_expression, number, number_of, sets_of, value_of
+from ..nft_messages import (
+    Fields,
+    encode,
+    expressions_of,
+    has_expression,
+    number,
+    number_of,
+    sets_of,
+    targets_of,
+    value_of,
+)
 from .raw_table import RawChain, RawSet, RawTable
 
 _NEW = nf.CREATE | nf.EXCLUSIVE
@@ -23,7 +33,10 @@ _NEW = nf.CREATE | nf.EXCLUSIVE
 _SET_DECLARATION = (3, 4, 5, 6, 7, 8, 9, 11, 12, 13, 15, 17, 18)
 #: An attribute holds at most 64 kB.
 _ELEMENT_BYTES = 50_000
-_DYNSET_TIMEOUT = 6
+#: By expression, an attribute that the kernel sends even if it is zero, and then refuses: a timeout for a set without
+#: timeouts, and flags for statements that have none, such as the one that clamps the MSS.
+_REFUSED_IF_ZERO = {"dynset": 6, "exthdr": 5, "osf": 3}
+_FIELD_OFFSET, _FIELD_LENGTH = 3, 4
 _COMPARISON, _COMPARED_VALUE = 2, 3
 _PROTOCOL, _PROTOCOL_FLAGS, _INVERTED = 1, 2, 2
 
@@ -39,6 +52,8 @@ class Transaction:
         None if that kernel has no such table yet. Then anonymous sets keep their names, which is faster.
         """
         self._family, self._request, self._handles = family, table_request(family, table), handles
+        #: The chains that are a part of one rule, as in ``jump { counter; drop; }``. They are created with that rule.
+        self._bound: dict[str, RawChain] = {}
 
     def steps(self, old: RawTable, new: RawTable) -> Iterator[list[Message]]:
         """Yield the messages in the order in which the kernel accepts them. It needs each step in one transaction."""
@@ -54,12 +69,19 @@ class Transaction:
                   and chain.fields[nf.CHAIN_HANDLE] == new.chains[name].fields[nf.CHAIN_HANDLE]}
         sets = {name: old_set for name, old_set in old.sets.items() if name in new.sets
                 and old_set.fields[nf.SET_HANDLE] == new.sets[name].fields[nf.SET_HANDLE]}
+        self._bound = {name: chain for name, chain in new.chains.items()
+                       if number_of(chain.fields, nf.CHAIN_FLAGS) & nf.BINDING}
         yield list(self._deletions(old, new, chains, sets))
+        for fields in new.flowtables[len(old.flowtables):]:
+            # The links of a copy are no hardware.
+            yield [self._message(nf.NEW_FLOWTABLE, _NEW, encode(fields, nf.FLOWTABLE_NAME, nf.FLOWTABLE_HOOK) + number(
+                nf.FLOWTABLE_FLAGS, number_of(fields, nf.FLOWTABLE_FLAGS) & ~nf.HARDWARE_OFFLOAD))]
         for message in self._declarations(old, new, chains, sets):
             yield [message]
         # The kernel validates what base chains reach, after each transaction. So they get their rules last.
         for name in sorted(new.chains, key=lambda name: nf.CHAIN_HOOK in new.chains[name].fields):
-            yield list(self._new_rules(chains.get(name), new.chains[name]))
+            if name not in self._bound:
+                yield list(self._new_rules(chains.get(name), new.chains[name]))
 
     def _deletions(self, old: RawTable, new: RawTable, kept_chains: Mapping[str, RawChain],
                    kept_sets: Mapping[str, RawSet]) -> Iterator[Message]:
@@ -71,12 +93,14 @@ class Transaction:
                                         + self._handle(nf.RULE_HANDLE, rule))
         for name, old_set in old.sets.items():
             selector = encode(old_set.fields, nf.SET_NAME)
-            if name in kept_sets:
+            if name not in kept_sets:
+                yield self._message(nf.DELETE_SET, 0, selector)
+            elif _is_refilled(old_set, new.sets[name]):
+                yield self._message(nf.DELETE_ELEMENTS, 0, selector)
+            else:
                 yield from self._elements(nf.DELETE_ELEMENTS, selector, (
                     encode(element, nf.ELEMENT_KEY, nf.ELEMENT_KEY_END, nf.ELEMENT_FLAGS)
                     for element in _missing_elements(old_set, new.sets[name])))
-            else:
-                yield self._message(nf.DELETE_SET, 0, selector)
         for handle, fields in old.objects.items():
             if handle not in new.objects:
                 yield self._message(nf.DELETE_OBJECT, 0, encode(fields, nf.OBJECT_NAME, nf.OBJECT_TYPE))
@@ -87,10 +111,10 @@ class Transaction:
     def _declarations(self, old: RawTable, new: RawTable, kept_chains: Mapping[str, RawChain],
                       kept_sets: Mapping[str, RawSet]) -> Iterator[Message]:
         for name, chain in new.chains.items():
+            if name in self._bound:
+                continue
             if name not in kept_chains:
-                yield self._message(nf.NEW_CHAIN, _NEW, encode(
-                    chain.fields, nf.CHAIN_NAME, nf.CHAIN_HOOK, nf.CHAIN_POLICY, nf.CHAIN_TYPE, nf.CHAIN_COUNTERS,
-                    nf.CHAIN_FLAGS, nf.CHAIN_USER_DATA))
+                yield self._new_chain(chain)
             elif chain.fields.get(nf.CHAIN_POLICY) != kept_chains[name].fields.get(nf.CHAIN_POLICY):
                 yield self._message(nf.NEW_CHAIN, 0, encode(chain.fields, nf.CHAIN_NAME, nf.CHAIN_POLICY))
         for handle, fields in new.objects.items():
@@ -99,10 +123,16 @@ class Transaction:
                     fields, nf.OBJECT_NAME, nf.OBJECT_TYPE, nf.OBJECT_DATA, nf.OBJECT_USER_DATA))
         for name, new_set in new.sets.items():
             if name in kept_sets:
-                yield from self._elements(nf.NEW_ELEMENTS, encode(new_set.fields, nf.SET_NAME),
-                                          map(encode, _missing_elements(new_set, kept_sets[name])))
+                added = (new_set.elements.values() if _is_refilled(kept_sets[name], new_set)
+                         else _missing_elements(new_set, kept_sets[name]))
+                yield from self._elements(nf.NEW_ELEMENTS, encode(new_set.fields, nf.SET_NAME), map(encode, added))
             else:
                 yield from self._new_set(new_set, new_set.fields[nf.SET_NAME], next(_set_ids))
+
+    def _new_chain(self, chain: RawChain) -> Message:
+        return self._message(nf.NEW_CHAIN, _NEW, encode(
+            chain.fields, nf.CHAIN_NAME, nf.CHAIN_HOOK, nf.CHAIN_POLICY, nf.CHAIN_TYPE, nf.CHAIN_COUNTERS,
+            nf.CHAIN_FLAGS, nf.CHAIN_USER_DATA))
 
     def _new_set(self, new_set: RawSet, name: bytes, set_id: int) -> Iterator[Message]:
         selector = attribute(nf.SET_NAME, name)
@@ -122,19 +152,29 @@ class Transaction:
                                 selector + attribute(nf.SET_ELEMENTS | nf.NESTED, bytes(part)))
 
     def _new_rules(self, old: RawChain | None, new: RawChain) -> Iterator[Message]:
-        """Put each new rule above the next rule that stays, or at the end."""
+        """Put each new rule at the top, above the next rule that stays, or at the end.
+
+        Top and end refer to no other rule, which its owner could delete meanwhile.
+        """
         existing = {rule[nf.RULE_HANDLE] for rule in old.rules} if old else set()
         waiting: list[Fields] = []
-        for rule in new.rules:
-            if rule[nf.RULE_HANDLE] in existing:
-                yield from self._rules(waiting, new, nf.CREATE, self._handle(nf.RULE_POSITION, rule))
-                waiting = []
-            else:
+        for index, rule in enumerate(new.rules):
+            if rule[nf.RULE_HANDLE] not in existing:
                 waiting.append(rule)
+                continue
+            if len(waiting) == index:
+                yield from self._rules(waiting[::-1], new, nf.CREATE, b"")
+            elif waiting:
+                yield from self._rules(waiting, new, nf.CREATE, self._handle(nf.RULE_POSITION, rule))
+            waiting = []
         yield from self._rules(waiting, new, nf.CREATE | nf.APPEND, b"")
 
     def _rules(self, rules: Sequence[Fields], chain: RawChain, flags: int, position: bytes) -> Iterator[Message]:
         for rule in rules:
+            for name in targets_of(rule) if self._bound else ():
+                if name in self._bound:
+                    yield self._new_chain(self._bound[name])
+                    yield from self._new_rules(None, self._bound[name])
             anonymous: dict[str, tuple[bytes, int]] = {}
             for name in sets_of(rule) if chain.sets else ():
                 if name in chain.sets:
@@ -173,6 +213,12 @@ def _flags(table: RawTable) -> int:
     return number_of(table.fields, nf.TABLE_FLAGS) & nf.DORMANT
 
 
+def _is_refilled(old: RawSet, new: RawSet) -> bool:
+    """Return whether a set is emptied and filled again. The kernel cannot move only one end of an interval."""
+    return bool(number_of(new.fields, nf.SET_FLAGS) & nf.INTERVALS) and any(
+        itertools.chain(_missing_elements(old, new), _missing_elements(new, old)))
+
+
 def _missing_elements(source: RawSet, other: RawSet) -> Iterator[Fields]:
     """Yield the elements of a set that another one lacks, or has with another value or comment."""
     values = (nf.ELEMENT_DATA, nf.ELEMENT_USER_DATA, nf.ELEMENT_OBJECT)
@@ -184,7 +230,7 @@ def _missing_elements(source: RawSet, other: RawSet) -> Iterator[Fields]:
 
 def _expressions(rule: Fields, anonymous: Mapping[str, tuple[bytes, int]]) -> bytes:
     """Return the expressions of a rule as the kernel accepts them. ``anonymous``: new name and id of its sets."""
-    if not anonymous and not has_expression(rule, "dynset"):
+    if not anonymous and not has_expression(rule, *_REFUSED_IF_ZERO):
         return rule.get(nf.RULE_EXPRESSIONS, b"")
     encoded = []
     for name, data in expressions_of(rule):
@@ -192,9 +238,11 @@ def _expressions(rule: Fields, anonymous: Mapping[str, tuple[bytes, int]]) -> by
         if text_of(data.get(name_kind, b"")) in anonymous:
             data[name_kind], set_id = anonymous[text_of(data[name_kind])]
             data[id_kind] = set_id.to_bytes(4, "big")
-        # The kernel sends a timeout of zero, but refuses it for a set without timeouts.
-        if name == "dynset" and not number_of(data, _DYNSET_TIMEOUT):
-            data.pop(_DYNSET_TIMEOUT, None)
+        if name in _REFUSED_IF_ZERO and not number_of(data, _REFUSED_IF_ZERO[name]):
+            data.pop(_REFUSED_IF_ZERO[name], None)
+        # The statement that removes a TCP option concerns no field of that option.
+        if name == "exthdr" and not number_of(data, _FIELD_LENGTH):
+            del data[_FIELD_OFFSET], data[_FIELD_LENGTH]
         encoded.append(attribute(1 | nf.NESTED, attribute(1, name.encode() + b"\0")
                                  + attribute(2 | nf.NESTED, encode(data))))
     return b"".join(encoded)

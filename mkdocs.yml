@@ -1,0 +1,101 @@
+---
+# The manual as a site. "mkdocs serve" shows it, and "make lint" builds it. docs/README.md has the same contents.
+site_name: metal.nodenet
+strict: true
+hooks:
+  - tests/tools/site_docs.py
+theme:
+  name: readthedocs
+  # It would load a script from another site.
+  highlightjs: false
+  navigation_depth: 3
+extra_css:
+  - site.css
+plugins:
+  - search
+markdown_extensions:
+  # Code blocks in lists
+  - pymdownx.superfences
+  # CHANGELOG.md has a backslash before all punctuation.
+  - pymdownx.escapeall
+  - toc:
+      permalink: true
+validation:
+  omitted_files: warn
+  absolute_links: warn
+  unrecognized_links: warn
+  anchors: warn
+exclude_docs: |
+  *.dot
+# reference.md and upgrades.md link to these.
+not_in_nav: |
+  /modules/
+  /plugins/
+  /early-builds.md
+nav:
+  - Contents: README.md
+  - Start:
+      - Install: install.md
+      - Tutorial: tutorial.md
+      - Concepts: concepts.md
+  - Write rules:
+      - Modules: writing-rules.md
+      - Daily jobs: recipes.md
+      - Roles and variables: variables.md
+      - Change window: runbook.md
+      - Preview manifests: preview.md
+      - When a change fails: failures.md
+      - Test with Molecule: molecule.md
+      - Run in CI: ci.md
+      - Replace kube-proxy: follow.md
+      - Switch to nftables: nftables.md
+  - Diagnose:
+      - Audit: audit.md
+      - Three outages: outages.md
+      - Explain an outage: explain.md
+      - Real connections: connections.md
+      - Saved files: files.md
+      - Without SSH: without-ssh.md
+      - Large fleets: fleets.md
+  - Reference:
+      - Modules:
+          - All modules and plugins: reference.md
+          - kube_nat_chains: modules/kube_nat_chains.md
+          - calico_masq: modules/calico_masq.md
+          - floating_ip: modules/floating_ip.md
+          - service_loop_block: modules/service_loop_block.md
+          - calico_host_ips: modules/calico_host_ips.md
+      - Roles:
+          - node: roles/node/README.md
+          - kube_nat: roles/kube_nat/README.md
+          - calico_nat: roles/calico_nat/README.md
+          - prerequisites: roles/prerequisites/README.md
+          - persistence: roles/persistence/README.md
+          - follow: roles/follow/README.md
+      - Playbooks: playbooks.md
+      - Detection: detection.md
+      - Settings of Ansible: ansible.md
+      - Objects of the cluster: objects.md
+      - API access: api.md
+      - Plans and effects: plans.md
+      - Rollback: rollback.md
+      - Other programs: other-programs.md
+      - Rules in nftables mode: nftables-mode.md
+      - The service nodenet-follow: follow-service.md
+      - Codes: findings.md
+      - Report formats: reports.md
+      - How rules are compared: comparison.md
+      - What else is checked: diagnosis.md
+      - Trace a packet: tracing.md
+      - Limits: limits.md
+      - Supported versions: compatibility.md
+      - Security: security.md
+      - Performance: performance.md
+      - Upgrades: upgrades.md
+      - Changelog: CHANGELOG.md
+  - Develop:
+      - Contributing: CONTRIBUTING.md
+      - Architecture: architecture.md
+      - Design notes: design-notes.md
+      - Extend and debug: maintaining.md
+      - Scenarios: scenarios.md

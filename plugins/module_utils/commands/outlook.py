@@ -1,0 +1,92 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the playbook plan needs of a node besides the results of its modules: their joint effect, and its entries."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from ..agent.entry_session import run_entry_session
+from ..agent.session import run_session
+from ..cluster.input import with_one_file
+from ..felix.address_names import POOLS, shown_entries
+from ..felix.names import TABLE as CALICO_TABLE
+from ..kube_proxy.iptables.read_options import options_from_rules
+from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
+from ..kube_proxy.nftables.read_options import options_from_tables
+from ..netfilter.nftables.model import NftTable
+from ..node_state.parts.network import NETWORK
+from ..node_state.state import NodeState
+from ..reconcile.context import RunContext
+from ..reconcile.definition import ModuleDefinition
+from ..reconcile.states import ModuleOptions
+from ..reconcile.whole_run import JointChange, WholeRun
+from ..trace.compare.traffic import TrafficEffects
+from ..trace.evaluate.rule_set import RuleSet
+from ..trace.model.ranges import only, subtract, union
+from ..trace.model.values import network_ranges
+
+_MOST_ROUTES = 1000
+
+
+def outlook(runs: Sequence[tuple[ModuleDefinition[ModuleOptions], dict[str, Any]]]) -> dict[str, Any]:
+    """Plan the modules one after the other, and write nothing. Raises what the modules raise.
+
+    ``runs``: the modules that change rules, with their validated parameters. ``traffic`` of the result is None unless
+    there are several.
+    """
+    whole = WholeRun((PROXY_TABLE, CALICO_TABLE))
+    for definition, params in runs:
+        options = definition.options.from_params(with_one_file(params), True)
+        context = RunContext(options, definition.tables, whole.node)
+        context.with_traffic = False
+        session = run_entry_session if "exclusive" in options.table() else run_session
+        # A result for a state that the node does not have must not be cached.
+        for plan in session(replace(definition, facts=None), options, context).plans:
+            whole.add(plan)
+    return outlook_of(whole, whole.node, whole.traffic() if len(runs) > 1 else None)
+
+
+def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | None) -> dict[str, Any]:
+    """Return the result for the plans of all modules on a node. ``traffic``: their joint effect, if it is needed."""
+    before = _entries(change.before for change in whole.changes)
+    after = _entries(change.after for change in whole.changes)
+    has_new_pool = bool(after.get(POOLS, {}).keys() - before.get(POOLS, {}).keys())
+    return {"changed": False, "traffic": traffic, "before": before, "after": after,
+            "cluster_cidrs": [cidr for change in whole.changes if has_new_pool
+                              for cidr in _cluster_cidrs(change.after)],
+            "addresses": [route.address for route in node.local_routes()],
+            "routes": _routes_beside(node, after.get(POOLS, {}))}
+
+
+def _entries(families: Iterable[RuleSet]) -> dict[str, dict[str, str]]:
+    entries: dict[str, dict[str, str]] = {}
+    for rules in families:
+        for kind, values in shown_entries(rules).items():
+            entries.setdefault(kind, {}).update(values)
+    return entries
+
+
+def _cluster_cidrs(rules: RuleSet) -> list[str]:
+    """Return the networks that the rules of kube-proxy treat as those of pods."""
+    table = rules.tables.get(PROXY_TABLE)
+    options = options_from_tables({rules.family: table}) if isinstance(table, NftTable) else {}
+    saved = "".join(f":{name} -\n" + "".join(f"-A {name} {rule}\n" for rule in chain)
+                    for content in rules.iptables.values() for name, chain in content.chains.items())
+    options = {**options_from_rules({rules.family: saved}), **options}
+    return list((options.get("detect_local") or {}).get("cidrs") or ())
+
+
+def _routes_beside(node: NodeState, pools: Mapping[str, str]) -> list[tuple[str, str]]:
+    """Return network and gateway of the routes that could lead a floating IP to a node.
+
+    Of the routes without a gateway, only those of single addresses count: BGP announces them.
+    """
+    pods = union(map(network_ranges, pools))
+    return [(route.network, gateway) for routes in node.read(NETWORK).routes.values() for route in routes
+            if not route.network.endswith("/0") and subtract(network_ranges(route.network), pods)
+            for gateway, _interface in route.next_hops
+            if gateway or only(network_ranges(route.network)) is not None][:_MOST_ROUTES]

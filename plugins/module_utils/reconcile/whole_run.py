@@ -1,0 +1,91 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Combines the plans of several modules to one change of the node's rules. Nothing is written."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ..netfilter.nftables.model import NFT_FAMILIES, NftTable
+from ..node_state.from_kernel import KernelState
+from ..node_state.state import NodeState
+from ..trace.compare.rows import traffic_of
+from ..trace.compare.traffic import RulesChange, TrafficEffects
+from ..trace.model.limits import MOST_DESTINATIONS
+from .dataplane import DataplanePlan
+from .node_rules import nftables_tables, read_node_rules
+
+
+class PlannedState(KernelState):
+    """This node as it will be after some plans. Modules share chains, so each must plan on the result of the others."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        #: By address family and name.
+        self.planned_tables: dict[tuple[str, str], NftTable] = {}
+
+    def table(self, family: str, name: str) -> NftTable | None:
+        """Return an nftables table; None if it does not exist."""
+        return self.planned_tables.get((family, name)) or super().table(family, name)
+
+    def has_listed(self, family: str, name: str) -> bool:
+        """Return whether the kernel need not be asked for a table."""
+        return (family, name) in self.planned_tables or super().has_listed(family, name)
+
+    def all_tables(self) -> list[str]:
+        """Return family and name of all nftables tables."""
+        planned = (f"{NFT_FAMILIES[family]} {name}" for family, name in self.planned_tables)
+        return sorted({*super().all_tables(), *planned})
+
+
+class JointChange:
+    """The rules before the first plan and after the last one. Methods raise ``NetfilterError``."""
+
+    def __init__(self, node: NodeState, tables: Sequence[str]) -> None:
+        """``node``: the state before the first plan. ``tables``: the tables of nftables that the modules can change."""
+        self.changes: list[RulesChange] = []
+        self._plans: list[DataplanePlan] = []
+        for family in node.families():
+            rules = read_node_rules(node, family)
+            rules = rules.with_tables({**rules.tables, **nftables_tables(node, family, tables)})
+            self.changes.append(RulesChange(rules, rules))
+
+    def follow(self, plan: DataplanePlan) -> None:
+        """Add a plan that was made for the result of the earlier ones."""
+        self._plans.append(plan)
+        self.changes = [_followed_by(change, plan) for change in self.changes]
+
+    def traffic(self, limit: int = MOST_DESTINATIONS) -> TrafficEffects:
+        """Return what all plans together change for connections. ``limit``: see ``traffic_of``."""
+        return traffic_of(self.changes, self._service_of, limit)
+
+    def _service_of(self, rule: str) -> str:
+        return next(filter(None, (plan.service_of(rule) for plan in self._plans)), "")
+
+
+class WholeRun(JointChange):
+    """The plans of several modules for this node."""
+
+    def __init__(self, tables: Sequence[str]) -> None:
+        #: The state on which the next module must plan.
+        self.node = PlannedState()
+        super().__init__(self.node, tables)
+
+    def add(self, plan: DataplanePlan) -> None:
+        """Add a plan that was made for ``node``."""
+        self.follow(plan)
+        plan.hand_over(self.node)
+        for change in self.changes:
+            for name, table in change.after.tables.items():
+                if isinstance(table, NftTable) and (table.chains or name in change.before.tables):
+                    self.node.planned_tables[change.after.family, name] = table
+
+
+def _followed_by(change: RulesChange, plan: DataplanePlan) -> RulesChange:
+    """Return a change that also carries out a plan. Addresses keep their first names: only one module knows pools."""
+    step = plan.rules_around(change)
+    earlier = {(name.addresses, name.kind): name for name in change.addresses.names}
+    names = [name._replace(text=earlier.pop((name.addresses, name.kind), name).text) for name in step.addresses.names]
+    unnamed = [name for name in earlier.values() if name.is_service_range]
+    return step._replace(before=change.before, addresses=step.addresses._replace(names=[*unnamed, *names]))

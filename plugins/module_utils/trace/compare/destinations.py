@@ -1,0 +1,148 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Names the destinations of changed connections as their users know them."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator
+from functools import lru_cache
+from itertools import islice
+from typing import NamedTuple
+
+from ..evaluate.path import End
+from ..evaluate.rule_set import RuleSet
+from ..model.describe import LOCALHOST, THIS_NODE, describe_endpoint
+from ..model.packets import DESTINATION, STATES, Packets
+from ..model.ranges import ANY, Ranges, intersect, only, single, subtract, union
+from .address_names import AddressName, containing, describe_by_names
+from .difference import TrafficChange
+from .traffic import RulesChange
+
+#: How many addresses of a range are tried to find out whether it has Services.
+_SAMPLES = 8
+
+
+class Place(NamedTuple):
+    """The destination of some connections."""
+
+    text: str
+    #: Such as ``floating IP 192.0.2.7``; usually empty.
+    title: str = ""
+    #: Whether these are addresses and ports in a range of Services that no Service has.
+    is_unused: bool = False
+    #: A destination that includes this one, and replaces it if its connections change in the same way.
+    wider: Place | None = None
+
+
+def is_translated(change: TrafficChange) -> bool:
+    """Return whether some of the connections get another destination, before or after the change."""
+    return any(outcome.address for outcome in (*change.before, *change.after))
+
+
+class Destinations:
+    """The destinations of one address family."""
+
+    def __init__(self, rules: RulesChange, trace: Callable[[RuleSet, Packets], list[End]]) -> None:
+        self._rules, self._names, self._trace = rules, rules.addresses.names, trace
+        self._ranges = [name for name in self._names if name.is_service_range]
+        #: The names of all but ranges of service addresses.
+        self.other_names = [name for name in self._names if not name.is_service_range]
+        #: The addresses of pods and nodes, as far as they are known.
+        self.inside = union([rules.addresses.pods, rules.before.local,
+                             *(name.addresses for name in self._names if name.is_inside)])
+        self._has_services = lru_cache(maxsize=None)(self._find_services)
+
+    def are_service_addresses(self, addresses: Ranges) -> bool:
+        """Return whether all addresses are known to be those of Services, or in a range for them."""
+        known = union([self._rules.addresses.virtual, *(name.addresses for name in self._ranges)])
+        return not subtract(addresses, known)
+
+    def merged(self, changes: Iterable[tuple[TrafficChange, str]]) -> Iterator[tuple[TrafficChange, str]]:
+        """Merge equal changes for destinations that no rule names, and for those with a title.
+
+        Each change comes with its service. Lists of protocols and ports, which other rules use, are dropped.
+        """
+        merged: dict[object, TrafficChange] = {}
+        for whole, service in changes:
+            if service:
+                yield whole, service
+                continue
+            for change in self._by_name(whole):
+                packets = change.who.packets
+                name = containing(packets.destination, self._names)
+                if change.rule and not name:
+                    yield change, ""
+                    continue
+                kept = Packets(source=packets.source, state=packets.state)
+                if not name and only(packets.destination_port) is not None and _blocks_or_unblocks(change):
+                    kept = kept._replace(protocol=packets.protocol, destination_port=packets.destination_port)
+                key = (name, change.from_node, kept, bool(change.who.assumptions),
+                       *map(frozenset, (change.before.items(), change.after.items())))
+                known = merged[key].who.packets.destination if key in merged else ()
+                merged[key] = change._replace(who=change.who._replace(
+                    packets=kept._replace(destination=union([known, packets.destination]))))
+        yield from ((change, "") for change in merged.values())
+
+    def place(self, change: TrafficChange, service: str) -> Place:
+        """Return the destination of changed connections. A range names only connections that no Service gets."""
+        packets = change.who.packets
+        is_served = bool(service) or all(outcome.address for outcome in (*change.before, *change.after))
+        is_of_range = self.are_service_addresses(packets.destination) and not is_served
+        names = self._names if is_of_range else self.other_names
+        name = containing(packets.destination, names)
+        whole = describe_by_names(self._rules.before, packets.destination, [name] if name else names)
+        text = whole
+        if not whole or packets.destination_port != ANY:
+            text = describe_endpoint(self._rules.before, packets.destination, packets.destination_port)
+        if name is None:
+            # Usually, nothing is different on localhost.
+            on_node = Place(text.replace(LOCALHOST, THIS_NODE, 1)) if text.startswith(LOCALHOST) else None
+            return Place(text, wider=on_node)
+        if name.is_service_range and _blocks_or_unblocks(change):
+            wider = None if text == name.text else self._of_range(name, name.text, True)
+            return self._of_range(name, text, bool(whole))._replace(wider=wider)
+        return Place(text, _title(name, text, bool(whole)))
+
+    def _of_range(self, name: AddressName, text: str, is_most: bool) -> Place:
+        """Return what no endpoint gets of a range. ``text``: its addresses. ``is_most``: they are most of it."""
+        title = _title(name, text, is_most)
+        if not self._has_services(name):
+            return Place(text, title)
+        if intersect(name.addresses, self.inside):
+            return Place(text, f"{title} except its Services")
+        unused = "unused addresses and ports of the" if is_most else "unused ports of"
+        return Place(text, f"{unused} {title}", is_unused=True)
+
+    def _by_name(self, change: TrafficChange) -> Iterator[TrafficChange]:
+        """Divide connections among the floating IPs that translate them, or the ranges that block them."""
+        rest, names = change.who.packets.destination, self._ranges if _blocks_or_unblocks(change) else []
+        if is_translated(change):
+            names = [name for name in self.other_names if name.kind]
+        for name in reversed(names):
+            if inside := intersect(rest, name.addresses):
+                yield change._replace(who=change.who.restrict(DESTINATION, inside))
+                rest = subtract(rest, inside)
+        if rest:
+            yield change._replace(who=change.who.restrict(DESTINATION, rest))
+
+    def _find_services(self, name: AddressName) -> bool:
+        """Return whether the old or new rules translate an address of a range, other than a floating IP."""
+        if intersect(name.addresses, self._rules.addresses.virtual):
+            return True
+        addresses = subtract(name.addresses, union(other.addresses for other in self.other_names if other.kind))
+        return any(end.branch.original for rules in (self._rules.after, self._rules.before)
+                   for address in islice(rules.named_addresses(addresses), _SAMPLES)
+                   for end in self._trace(rules, Packets(destination=single(address), state=single(STATES["NEW"]))))
+
+
+def _title(name: AddressName, text: str, is_most: bool) -> str:
+    return f"{name.kind} {text}" if is_most else f"{text} in the {name.kind} {name.text}"
+
+
+def _blocks_or_unblocks(change: TrafficChange) -> bool:
+    before, after = ({outcome.verdict for outcome in shares} for shares in (change.before, change.after))
+    return before != after and not is_translated(change)

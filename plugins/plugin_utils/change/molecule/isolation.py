@@ -1,0 +1,102 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Runs Ansible with a user's inventory, so that it cannot reach the real nodes or the real cluster.
+
+Ansible runs in a network namespace without any interface. That also stops inventory plugins, lookups and probes.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import shutil
+import sys
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+import ansible.constants as C
+import yaml
+
+from ...common.cluster.yaml_documents import yaml_problem
+from ...common.files import COLLECTION
+from .settings import ScenarioError, Settings
+
+SHARED = COLLECTION / "molecule/shared"
+_GROUP = "nodenet_molecule"
+_PLUGIN_FILES = (".nodenet.yml", ".nodenet.yaml")
+#: Ansible's other variables of the environment could name the user's caches, logs and inventories.
+_KEPT_ENVIRONMENT = ("ANSIBLE_VAULT_", "ANSIBLE_HOME", "ANSIBLE_FORCE_COLOR", "ANSIBLE_COLLECTIONS_SCAN_SYS_PATH",
+                     "ANSIBLE_HASH_BEHAVIOUR")
+_CONTROLLER = {"ansible_connection": "local", "ansible_python_interpreter": sys.executable}
+#: Variables of the user that describe real machines, or that protect real traffic. docs/molecule.md lists them.
+_REPLACED: dict[str, Any] = {
+    # Ansible decrypts these for each task, but a pull request does not get their vault password.
+    **dict.fromkeys(("ansible_password", "ansible_ssh_pass", "ansible_become_password", "ansible_become_pass"), ""),
+    "ansible_become": False, "ansible_shell_type": "sh", "ansible_shell_executable": "/bin/sh",
+    "ansible_pipelining": True, "persistence_python": "", "prerequisites_install": False,
+    "prerequisites_br_netfilter": False,
+    "nodenet_cluster_api": None, "nodenet_cluster_objects": None, "kube_nat_cluster": "{{ node_cluster }}",
+    "calico_nat_cluster": "{{ node_cluster }}", "kube_nat_remote_src": False, "calico_nat_remote_src": False,
+    "nodenet_hosts": _GROUP, "nodenet_serial": "100%", "nodenet_plan": "", "nodenet_current_endpoints": False,
+    "nodenet_probes": [], "nodenet_probe_tasks": "", "nodenet_max_service_loss_percent": 100,
+    "nodenet_commit_confirm": False, "nodenet_strict": False,
+    "nodenet_refuse": [], "node_refuse": [], "kube_nat_refuse": [], "calico_nat_refuse": []}
+
+
+def environment(project: Path) -> dict[str, str]:
+    """Return the environment for Ansible."""
+    kept = {name: text for name, text in os.environ.items()
+            if not name.startswith("ANSIBLE_") or name.startswith(_KEPT_ENVIRONMENT)}
+    return {**kept, "PWD": str(project), "ANSIBLE_CONFIG": str(SHARED / "ansible.cfg"),
+            "ANSIBLE_COLLECTIONS_PATH": os.pathsep.join(C.COLLECTIONS_PATHS)}
+
+
+def write_json(path: Path, content: object) -> str:
+    """Write a file, and return its path."""
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.write_text(json.dumps(content), encoding="utf-8")
+    return str(path)
+
+
+def isolated_playbook(playbook: str, settings: Settings, work: Path, containers: Mapping[str, str],
+                      variables: Mapping[str, Any]) -> list[str]:
+    """Return the command that runs a playbook on the containers of some hosts, with these extra variables."""
+    folder = work / "isolated"
+    shutil.rmtree(folder, ignore_errors=True)
+    sources = [_with_export(Path(source), settings.cluster, folder / str(position))
+               for position, source in enumerate(settings.inventory)]
+    # The host_vars of the last source win over all variables of the others. An extra variable would also change the
+    # connection of tasks that run on the controller.
+    sources.append(write_json(folder / "hosts.json", {_GROUP: {"hosts": dict.fromkeys(containers)}}))
+    write_json(folder / "host_vars/localhost.json", _CONTROLLER)
+    for host, container in containers.items():
+        write_json(folder / f"host_vars/{host}.json", {
+            "ansible_connection": "podman_piped", "podman_piped_container": container,
+            "ansible_python_interpreter": "/usr/bin/python3"})
+    extra = write_json(folder / "variables.json", {
+        **_REPLACED, "nodenet_cluster_file": settings.cluster, "nodenet_dir": str(work / "nodenet"), **variables})
+    return ["unshare", "--net", "ansible-playbook", *(f"--inventory={source}" for source in sources),
+            f"--extra-vars=@{extra}", playbook]
+
+
+def _with_export(source: Path, cluster: Sequence[str], mirror: Path) -> str:
+    """Return an inventory source, or a mirror of it in which the plugin metal.nodenet.cluster reads the export."""
+    files = source.iterdir() if source.is_dir() else [source]
+    plugin_files = [path for path in files if path.name.endswith(_PLUGIN_FILES)]
+    if not plugin_files:
+        return str(source)
+    mirror.mkdir(parents=True)
+    for path in plugin_files[0].parent.iterdir():
+        if path in plugin_files:
+            try:
+                content = yaml.safe_load(path.read_text(encoding="utf-8"))
+            except (ValueError, yaml.YAMLError) as error:
+                raise ScenarioError(f"cannot read {path}: {yaml_problem(error)}") from None
+            options = {name: option for name, option in content.items()
+                       if name not in ("kubeconfig", "context") and not name.startswith("cache")}
+            write_json(mirror / path.name, {**options, "cluster": list(cluster)})
+        else:
+            (mirror / path.name).symlink_to(path)
+    return str(mirror if source.is_dir() else mirror / source.name)

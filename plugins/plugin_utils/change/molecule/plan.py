@@ -1,0 +1,112 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides what a user's scenario tests, and describes that."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from ....module_utils.messages import one_line
+from .calico import CalicoChecks
+from .checks import Check, Checks
+from .choice import HostChoice, choose_hosts
+from .export import Export, Item, name_of
+from .network import Network
+from .nodes import Node
+from .services import ServiceChecks, choose_services
+from .settings import ScenarioError, Settings
+
+_SHOWN = 8
+_FAILURES = {"refused": "a refusal", "dropped": "no answer", "blocked": "a refusal or no answer"}
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The nodes, their network and the checks."""
+
+    hosts: HostChoice
+    network: dict[str, dict[str, Any]]
+    checks: Checks
+
+    @property
+    def nodes(self) -> list[Node]:
+        """The hosts that get a container."""
+        return self.hosts.nodes
+
+
+def make_plan(items: Iterable[Item], hosts: Mapping[str, Mapping[str, Any]], settings: Settings) -> Plan:
+    """Return the plan for an export and the variables of all hosts. Raises ``ScenarioError`` if a node has no check."""
+    export, checks = Export(items), Checks(settings)
+    choice = choose_hosts(export, hosts, settings)
+    nodes = choice.nodes
+    calico = [CalicoChecks(export, node) for node in nodes]
+    pools = list(dict.fromkeys(pool for of_node in calico for pool in of_node.pools()))
+    network = Network(export, nodes, pools, sorted({cidr for of_node in calico for cidr in of_node.blocked()}))
+    services = choose_services(export, checks)
+    for service in services:
+        for endpoint in export.endpoints[name_of(service)]:
+            network.add_endpoint(endpoint.address, endpoint.port, endpoint.node)
+    for node, calico_checks in zip(nodes, calico):
+        if node.switch("node_kube_nat", True):
+            service_checks = ServiceChecks(export, node, network, checks, pools)
+            for service in services:
+                service_checks.add(service)
+        else:
+            checks.left_out["Services, because node_kube_nat is false"].add(node.host)
+        calico_checks.add(network, checks)
+        if not any(check.host == node.host for check in checks.all):
+            raise ScenarioError("\n".join([f"there is nothing to test on {node.host}.", *_left_out(checks)]))
+    return Plan(choice, network.describe(), checks)
+
+
+def summary(plan: Plan) -> Iterator[str]:
+    """Yield the lines that say what is tested and what is not."""
+    for node in plan.nodes:
+        checks = [check for check in plan.checks.all if check.host == node.host]
+        yield f"Tested on {one_line(node.host)}: {len(checks)} checks"
+        for kind, count in Counter(check.kind for check in checks).items():
+            yield f"  {count} × {kind}: {_some({check.subject for check in checks if check.kind == kind})}"
+        if alike := [host for host, tested in plan.hosts.same_as.items() if tested == node.host]:
+            yield f"  hosts with the same variables: {_some(alike)}"
+    yield from _left_out(plan.checks)
+    if plan.hosts.untested:
+        yield "Hosts whose variables were validated, but not tested with packets:"
+    by_reason = defaultdict(list)
+    for host, reason in plan.hosts.untested.items():
+        by_reason[reason].append(one_line(host))
+    for reason, hosts in by_reason.items():
+        yield f"  {', '.join(hosts)}: {reason}"
+
+
+def failures(failed: Sequence[tuple[Check, str]]) -> Iterator[str]:
+    """Yield the lines that describe failed checks, each with what has happened."""
+    yield f"{len(failed)} checks failed, of {_some({check.subject for check, _result in failed})}"
+    for check, result in failed:
+        yield f"FAILED on {one_line(check.host)}: {one_line(check.name)}"
+        yield from failure_lines(check, result)
+
+
+def failure_lines(check: Check, result: str) -> list[str]:
+    """Return what a check has expected, and what has happened."""
+    request = check.request
+    expected = next((text for key, text in _FAILURES.items() if request.get(key)), None) or (
+        f"replies from {_some(request['replies_from'])}")
+    if "client_addresses" in request:
+        expected += f"; client address {request['client_addresses'][0]}"
+    return [f"  expected: {expected}", f"  got:      {result}"]
+
+
+def _left_out(checks: Checks) -> Iterator[str]:
+    if checks.left_out:
+        yield "Left out:"
+    for reason, names in sorted(checks.left_out.items()):
+        yield f"  {reason}: {_some(names)}"
+
+
+def _some(names: Iterable[str]) -> str:
+    ordered = sorted(map(one_line, names))
+    return ", ".join(ordered[:_SHOWN]) + (f" and {len(ordered) - _SHOWN} more" if len(ordered) > _SHOWN else "")

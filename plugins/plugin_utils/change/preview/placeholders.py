@@ -1,0 +1,31 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Marks the addresses and node ports that stand for those which the API server will allocate."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection
+from typing import Any
+
+_MARK = "(placeholder)"
+
+
+def mark_placeholders(traffic: dict[str, Any], placeholders: Collection[str]) -> None:
+    """Add a word to each destination and endpoint with a placeholder in the field ``traffic`` of a module's result."""
+    for change in traffic["changes"]:
+        destination = change["destination"]
+        if any(part in placeholders for part in _parts(destination)):
+            change["destination"] = f"{destination} {_MARK}"
+            # A protocol can follow the destination.
+            change["text"] = re.sub(rf"{re.escape(destination)}(/\w+)?", rf"\g<0> {_MARK}", change["text"], count=1)
+        for endpoint in {outcome["endpoint"] for outcome in change["after"]}:
+            if any(part in placeholders for part in _parts(endpoint)[:2]):
+                change["text"] = re.sub(rf" {re.escape(endpoint)}(?= )", rf"\g<0> {_MARK}", change["text"])
+
+
+def _parts(destination: str) -> list[str]:
+    """Return the address and the port of a text such as ``[fd00::1]:80``."""
+    address, _colon, port = destination.rpartition(":")
+    return [destination, address.strip("[]"), port]

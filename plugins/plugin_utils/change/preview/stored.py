@@ -1,0 +1,37 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the first task of a preview leaves for the others. It is in Ansible's directory of this run."""
+
+from __future__ import annotations
+
+import json
+from pathlib import Path
+from typing import Any, NamedTuple
+
+#: The cluster files with the fields of ``ObjectDifference``, and the file with the Nodes.
+OBJECT_FILES = ("same.json.gz", "before.json.gz", "after.json.gz")
+NODES_FILE = "nodes.json.gz"
+FACTS_FILE = "facts.json"
+#: The key of a module's recorded result with the effects that must not occur.
+REFUSED_EFFECTS = "refused_effects"
+
+
+class PreviewFacts(NamedTuple):
+    """What a preview knows about the manifests. Of objects that are not evaluated, it has only the names."""
+
+    #: The fields of each ``ProposedChange``.
+    manifests: list[dict[str, Any]]
+    #: What each address or port stands for.
+    placeholders: dict[str, str]
+    not_evaluated: list[str]
+    notes: list[str]
+    #: The kinds in which rules can see a difference.
+    changed_kinds: list[str]
+    has_calico: bool
+    pod_names: dict[str, str]
+
+
+def read_facts(folder: str) -> PreviewFacts:
+    """Return the facts in the directory of a preview. Raises ``OSError``."""
+    return PreviewFacts(*json.loads(Path(folder, FACTS_FILE).read_bytes()))

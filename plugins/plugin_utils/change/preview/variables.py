@@ -1,0 +1,53 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads the variables that turn a plan into a preview."""
+
+from __future__ import annotations
+
+import os
+
+from ansible.module_utils.common.validation import check_type_list
+
+from ...common.host_variables import variables_by_host
+from ...common.settings import Variables
+
+APPLIED, DELETED = "nodenet_proposed", "nodenet_proposed_deletions"
+
+
+def preview_variable(variables: Variables) -> str:
+    """Return the name of a variable that asks for a preview; empty if none does."""
+    return next((name for name in (APPLIED, DELETED) if variables.get(name)), "")
+
+
+def refuse_preview(variables: Variables) -> None:
+    """Raise ``ValueError`` if a host of a playbook that changes nodes has such a variable."""
+    for of_host in (variables, *(of_host for _host, of_host in variables_by_host(variables))):
+        if name := preview_variable(of_host):
+            raise ValueError(f"{name} is set, but apply writes the rules for the objects that the cluster has. Apply "
+                             "the manifests with kubectl, and remove this variable. No node was changed")
+
+
+def manifest_paths(variables: Variables, name: str) -> list[str]:
+    """Return the paths in a variable: a list, or a text with commas. Raises ``ValueError``."""
+    value = variables.get(name) or []
+    if isinstance(value, str):
+        value = [value] if os.path.exists(os.path.expanduser(value)) else value.split(",")
+    if not isinstance(value, list) or not all(isinstance(path, str) and path for path in value):
+        raise ValueError(f"{name}: the value is neither a path nor a list of paths. Put the manifests into files")
+    return [os.path.expanduser(str(path)) for path in value]
+
+
+def job_variables(variables: Variables) -> dict[str, list[str]]:
+    """Return the variables that ``molecule_init`` gives the job of a preview; none if it is not asked for one."""
+    if not preview_variable(variables):
+        return {}
+    values = {name: manifest_paths(variables, name) for name in (APPLIED, DELETED, "nodenet_saves")}
+    values["nodenet_refuse"] = list(map(str, check_type_list(variables.get("nodenet_refuse") or [])))
+    return {name: value for name, value in values.items() if value}
+
+
+def saves_path(variables: Variables) -> str:
+    """Return the archive or directory with the states of the nodes; empty if there is none."""
+    path = variables.get("nodenet_saves")
+    return os.path.realpath(os.path.expanduser(str(path))) if path else ""

@@ -1,0 +1,149 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads the manifests of a proposal, and checks what can be checked without the cluster."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.cluster.kept_fields import KEPT_FIELDS
+from ....module_utils.cluster.lenient import mapping_in
+from ....module_utils.cluster.misspellings import meant_key
+from ....module_utils.cluster.reduce import keep_fields
+from ....module_utils.messages import short_repr
+from .documents import read_objects
+from .field_types import TEXT, check_fields
+from .objects import API_VERSIONS, NAMESPACED_KINDS, ApiObject, ObjectKey, RejectedField, key_of, spec_of
+from .schemas import SCHEMAS, SHORT_NAME
+
+PROXY_CONFIG = ObjectKey("ConfigMap", "kube-system", "kube-proxy")
+#: The other fields of these kinds can have secrets, and no rule depends on them.
+_EVALUATED_FIELDS = {kind: {**KEPT_FIELDS[kind], "metadata": True} for kind in ("Pod", "ConfigMap")}
+#: Common kinds without namespaces, by the beginning or the end of their names. Only their titles depend on this.
+_CLUSTER_PREFIXES = ("Cluster", "Global", "CustomResourceDefinition", "APIService", "BGP", "ServiceCIDR")
+_CLUSTER_SUFFIXES = ("Class", "WebhookConfiguration", "PersistentVolume", "HostEndpoint", "Namespace")
+
+
+class Manifest(NamedTuple):
+    """One object of an evaluated kind in a file."""
+
+    key: ObjectKey
+    file: str
+    body: ApiObject
+
+    def error(self, rejection: RejectedField, notes: Sequence[str] = ()) -> ClusterFileError:
+        """Return the error that names file, object and field, for the caller to raise."""
+        return ClusterFileError(". ".join([f"{self.file}: {self.key.title}: {rejection}", *notes]))
+
+
+@dataclass(frozen=True)
+class Manifests:
+    """The content of the files of a proposal. Of the objects that are not evaluated, it has only the names."""
+
+    applied: tuple[Manifest, ...]
+    deleted: tuple[Manifest, ...]
+    #: Such as ``Deployment default/web (file)``.
+    not_evaluated: tuple[str, ...]
+    notes: tuple[str, ...]
+
+    @property
+    def kinds(self) -> frozenset[str]:
+        """The evaluated kinds in the files."""
+        return frozenset(manifest.key.kind for manifest in (*self.applied, *self.deleted))
+
+    @property
+    def needs_pods(self) -> bool:
+        """Whether the result can depend on Pods. A Service can keep a selector that its manifest lacks."""
+        return "Pod" in self.kinds or any(
+            manifest.key.kind == "Service" and spec_of(manifest.body).get("type") != "ExternalName"
+            for manifest in self.applied)
+
+
+def read_manifests(applied: Sequence[str], deleted: Sequence[str], namespace: str = "default") -> Manifests:
+    """Return the manifests in files and directories. ``namespace`` is for those that name none.
+
+    Raises ``ClusterFileError`` with the file, the object and the field.
+    """
+    if not SHORT_NAME.accepts(namespace):
+        raise ClusterFileError(f"The namespace {short_repr(namespace)} is not {SHORT_NAME.description}")
+    notes: list[str] = []
+    not_evaluated = []
+    manifests: dict[bool, list[Manifest]] = {False: [], True: []}
+    for is_deleted, paths in ((False, applied), (True, deleted)):
+        for file, item in (pair for path in dict.fromkeys(paths) for pair in read_objects(path, notes)):
+            manifest = Manifest(_written_key(item, namespace), file, item)
+            try:
+                if _is_evaluated(manifest, is_deleted):
+                    manifests[is_deleted].append(_checked(manifest, is_deleted))
+                else:
+                    not_evaluated.append(f"{manifest.key.title} ({file})")
+            except RejectedField as rejection:
+                raise manifest.error(rejection) from None
+    return Manifests(tuple(manifests[False]), tuple(manifests[True]), tuple(not_evaluated), tuple(notes))
+
+
+def evaluated_part(kind: str, item: ApiObject) -> ApiObject:
+    """Return the fields of a manifest that a proposal applies."""
+    part: ApiObject = keep_fields(item, _EVALUATED_FIELDS.get(kind, True))
+    return part
+
+
+def _written_key(item: ApiObject, default_namespace: str) -> ObjectKey:
+    """Return the identity of any object, also of an invalid one."""
+    kind, metadata = item["kind"], mapping_in(item, "metadata")
+    namespace = _text(metadata.get("namespace")) or default_namespace
+    if item["apiVersion"] in API_VERSIONS.get(kind, ()):
+        has_namespace = kind in NAMESPACED_KINDS
+    else:
+        has_namespace = bool(metadata.get("namespace")) or not (
+            kind.startswith(_CLUSTER_PREFIXES) or kind.endswith(_CLUSTER_SUFFIXES))
+    name = _text(metadata.get("name")) or _text(metadata.get("generateName")) or "without a name"
+    return ObjectKey(kind, namespace if has_namespace else "", name)
+
+
+def _text(value: Any) -> str:
+    return value if isinstance(value, str) else ""
+
+
+def _is_evaluated(manifest: Manifest, is_deleted: bool) -> bool:
+    """Return whether rules can follow from a manifest. Raises ``RejectedField`` for a mistyped kind or version."""
+    kind, version = manifest.key.kind, manifest.body["apiVersion"]
+    if not kind.isascii():
+        raise RejectedField("kind", f"{short_repr(kind)} has characters that are not ASCII")
+    if version not in API_VERSIONS.get(kind, ()):
+        group = version.rpartition("/")[0]
+        is_known_group = "." not in group or group.endswith(("discovery.k8s.io", "networking.k8s.io",
+                                                             "projectcalico.org"))
+        # calicoctl has a kind Node of its own.
+        if is_known_group and kind in API_VERSIONS and (kind, group) != ("Node", "projectcalico.org"):
+            raise RejectedField("apiVersion", f"{short_repr(version)} is not {' or '.join(API_VERSIONS[kind])}")
+        if is_known_group and kind not in API_VERSIONS and (meant := meant_key(kind, tuple(API_VERSIONS))):
+            raise RejectedField("kind", f"{short_repr(kind)} is unknown. Did you mean {meant}?")
+        return False
+    if kind == "ConfigMap":
+        return manifest.key == PROXY_CONFIG
+    if kind == "Pod" and mapping_in(manifest.body, "metadata").get("generateName"):
+        return key_of(manifest.body) is not None
+    return is_deleted or kind != "Namespace"
+
+
+def _checked(manifest: Manifest, is_deleted: bool) -> Manifest:
+    """Return a valid manifest with its namespace. Of one that is deleted, only the identity counts."""
+    key, body = manifest.key, manifest.body
+    if is_deleted:
+        check_fields(keep_fields(body, {"metadata": {"name": True, "namespace": True}}), {"metadata": {
+            "name": SCHEMAS.get(key.kind, SCHEMAS["Service"])["metadata"]["name"], "namespace": TEXT}})
+    else:
+        check_fields(body, SCHEMAS[key.kind])
+    if key_of(body) is None:
+        raise RejectedField("metadata.name", "is missing")
+    if is_deleted:
+        return manifest._replace(body={})
+    metadata = {field: value for field, value in body["metadata"].items() if field != "namespace"}
+    if key.namespace:
+        metadata["namespace"] = key.namespace
+    return manifest._replace(body=evaluated_part(key.kind, {**body, "metadata": metadata}))

@@ -1,0 +1,235 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Computes the objects that a cluster would have after ``kubectl delete`` and ``kubectl apply`` of manifests."""
+
+from __future__ import annotations
+
+from enum import Enum
+from functools import cached_property
+from typing import Any, NamedTuple
+
+from ....module_utils.cluster.calico_locks import CALICO_V1, CALICO_V3
+from ....module_utils.cluster.kept_fields import FLOATING_IPS_ANNOTATION
+from ....module_utils.cluster.kinds import CALICO_KINDS, kinds_read, markers
+from ....module_utils.cluster.lenient import mapping_in
+from .allocation import Allocator
+from .apply import claimed_values, requested_object
+from .endpoints import MANAGED_BY, SLICE_CONTROLLER
+from .hints import ZONE_LABEL
+from .manifests import Manifest, Manifests, read_manifests
+from .new_pods import with_addresses
+from .objects import NAMESPACED_KINDS, ApiObject, ObjectKey, RejectedField, annotations_of, is_calico_kind, labels_of
+from .other_kinds import stored_object
+from .previous import LAST_APPLIED
+from .services import stored_service
+from .slice_controller import SliceController
+from .store import ObjectStore, service_of
+
+__all__ = ["ChangeAction", "Manifests", "Proposal", "ProposedChange", "propose", "read_manifests"]
+
+_OTHER_KINDS = ("Objects that are not evaluated can change traffic, too: a Deployment starts and stops the pods behind "
+                "a Service, and a network policy can drop connections")
+
+
+class ChangeAction(str, Enum):
+    """What a manifest does to its object."""
+
+    CREATED = "created"
+    CHANGED = "changed"
+    UNCHANGED = "unchanged"
+    DELETED = "deleted"
+
+
+class ProposedChange(NamedTuple):
+    """The effect of one manifest on the objects."""
+
+    kind: str
+    namespace: str
+    name: str
+    file: str
+    action: ChangeAction
+    #: ``namespace/name`` of the Services whose rules it can change. Empty for options that apply to all of them.
+    services: tuple[str, ...]
+
+
+class Proposal(NamedTuple):
+    """The objects of a cluster without and with the manifests. The lists share objects, so do not modify these."""
+
+    before: list[Any]
+    after: list[Any]
+    #: The deletions, and then the applied manifests.
+    changes: list[ProposedChange]
+    #: What each address or node port stands for that is not allocated yet, such as "the cluster IP of default/shop".
+    placeholders: dict[str, str]
+    #: Such as ``Deployment default/web (file)``.
+    not_evaluated: list[str]
+    notes: list[str]
+
+
+def propose(items: list[Any], manifests: Manifests) -> Proposal:
+    """Return the objects of a cluster without and with the manifests. Deletions come first.
+
+    ``items``: the unreduced objects, which are not modified. Raises ``ClusterFileError`` if the API server would reject
+    a manifest, or if Pods are needed and missing.
+    """
+    return _Proposer(items, manifests).run()
+
+
+class _Proposer:
+    """Takes the place of the API server for one proposal."""
+
+    def __init__(self, items: list[Any], manifests: Manifests) -> None:
+        self._items, self._manifests = items, manifests
+        self._store = ObjectStore(items)
+        self._kinds_read = kinds_read(items)
+        self._notes, self._not_evaluated = list(manifests.notes), list(manifests.not_evaluated)
+        self._controller = SliceController(self._store, "Pod" in self._kinds_read, self._notes)
+        self._pod_placeholders: dict[str, str] = {}
+        self._changes: list[ProposedChange] = []
+        #: The file that has applied each object.
+        self._files: dict[ObjectKey, str] = {}
+        self._deleted: set[ObjectKey] = set()
+
+    def run(self) -> Proposal:
+        """Return the proposal."""
+        for manifest in self._manifests.deleted:
+            self._delete(manifest)
+        for manifest in self._manifests.applied:
+            earlier_notes = len(self._notes)
+            try:
+                self._apply(manifest)
+            except RejectedField as rejection:
+                # The rejected field can come from the merge, and not from the manifest.
+                raise manifest.error(rejection, self._notes[earlier_notes:]) from None
+        self._update_slices()
+        if self._not_evaluated:
+            self._notes.append(_OTHER_KINDS)
+        after = self._store.with_replacements(self._store.replaced)
+        # A kind whose last object is deleted is empty, not unknown.
+        after += markers(kind for kind in {key.kind for key in self._store.replaced}
+                         if self._store.original(kind) and not self._store.current(kind))
+        placeholders = self._allocator.placeholders if "Service" in self._manifests.kinds else {}
+        return Proposal(self._store.with_replacements(self._controller.baseline), after, self._changes,
+                        {**placeholders, **self._pod_placeholders}, self._not_evaluated,
+                        list(dict.fromkeys(self._notes)))
+
+    @cached_property
+    def _allocator(self) -> Allocator:
+        ranges = [item for item in self._items if isinstance(item, dict) and item.get("kind") == "ServiceCIDR"
+                  and mapping_in(item, "metadata")]
+        reserved = [value for manifest in self._manifests.applied if manifest.key.kind == "Service"
+                    for value in claimed_values(manifest.body)]
+        return Allocator(self._store.original("Service"), ranges, reserved)
+
+    @cached_property
+    def _calico_version(self) -> str:
+        """The API version of Calico's objects in the cluster; empty if it has none."""
+        return next((item["apiVersion"] for item in self._items if isinstance(item, dict)
+                     and item.get("apiVersion") in (CALICO_V1, CALICO_V3)), "")
+
+    def _delete(self, manifest: Manifest) -> None:
+        key, live = manifest.key, self._store.get(manifest.key)
+        keys = [key] if live else []
+        if key.kind == "Namespace":
+            keys += [inner for kind in NAMESPACED_KINDS for inner in self._store.current(kind)
+                     if inner.namespace == key.name]
+        if not keys and key not in self._deleted:
+            self._notes.append(f"{key.title} is not among the cluster's objects, so its deletion changes nothing")
+            self._record(manifest, ChangeAction.UNCHANGED, [])
+            return
+        for deleted in keys:
+            item = self._store.get(deleted)
+            if item and deleted.kind == "Service":
+                self._allocator.release(item, None)
+                self._controller.remove_slices(deleted, item)
+            self._store.replaced[deleted] = None
+            self._deleted.add(deleted)
+        services = [inner for inner in keys if inner.kind == "Service"] or self._services_of(key, live, None)
+        self._record(manifest, ChangeAction.DELETED, services)
+
+    def _apply(self, manifest: Manifest) -> None:
+        key, live = manifest.key, self._store.get(manifest.key)
+        requested = requested_object(manifest, live, self._notes)
+        if key.kind == "Service":
+            stored = stored_service(key, requested, live, self._allocator, self._notes)
+        else:
+            stored = stored_object(manifest, requested, live, self._notes)
+        if live is None and not self._can_create(manifest):
+            self._not_evaluated.append(f"{key.title} ({manifest.file})")
+            return
+        if live is None and key.kind == "Pod":
+            stored = with_addresses(key, stored, self._store, self._pod_placeholders, self._notes)
+        if live is None and is_calico_kind(key.kind):
+            stored = {**stored, "apiVersion": self._calico_version or stored["apiVersion"]}
+        if key in self._files:
+            self._notes.append(f"{key.title} is in {self._files[key]} and again in {manifest.file}. The later "
+                               "manifest replaces the earlier one")
+        self._files[key] = manifest.file
+        self._store.replaced[key] = stored
+        if live and _content(live) == _content(stored):
+            self._record(manifest, ChangeAction.UNCHANGED, [])
+        else:
+            self._record(manifest, ChangeAction.CHANGED if live else ChangeAction.CREATED,
+                         self._services_of(key, live, stored))
+
+    def _can_create(self, manifest: Manifest) -> bool:
+        """Return whether the effect of a new object is known, and add a note if the input can lack the object."""
+        key = manifest.key
+        if key.kind == "Pod" and not annotations_of(manifest.body).get(FLOATING_IPS_ANNOTATION):
+            return False
+        if is_calico_kind(key.kind) and not self._calico_version and self._kinds_read.isdisjoint(CALICO_KINDS):
+            self._notes.append("Calico's manifests are not evaluated, because the cluster's objects include none of "
+                               "Calico. If it runs there, export its objects, too")
+            return False
+        if key.kind not in self._kinds_read:
+            self._notes.append(f"The cluster's objects include no {key.kind}, so {key.title} counts as new. If the "
+                               "cluster has that kind, export it, too")
+        return True
+
+    def _services_of(self, key: ObjectKey, old: ApiObject | None, new: ApiObject | None) -> list[ObjectKey]:
+        """Return the Services that a changed object affects, and add notes about the effects that come later."""
+        if key.kind == "Service":
+            return [key]
+        if key.kind == "EndpointSlice":
+            if labels_of(old).get(MANAGED_BY) == SLICE_CONTROLLER:
+                self._notes.append(f"{key.title} belongs to the EndpointSlice controller, which will undo the change "
+                                   "while the Service has a selector")
+            return list(filter(None, (service_of(key, old), service_of(key, new))))
+        if key.kind == "ConfigMap":
+            self._notes.append(f"The change of {key.title} takes effect only when kube-proxy restarts on a node")
+        if key.kind == "Node" and new is None:
+            self._notes.append(f"The pods of {key.title} are deleted with it. That effect is not shown")
+        if key.kind == "Node" and labels_of(old).get(ZONE_LABEL) != labels_of(new).get(ZONE_LABEL):
+            services = self._controller.services_with_hints()
+            if services:
+                self._notes.append(f"The zone of {key.title} changes. The hints of its endpoints follow only when "
+                                   "their Services or pods change, so that effect is not shown")
+            return services
+        return []
+
+    def _record(self, manifest: Manifest, action: ChangeAction, services: list[ObjectKey]) -> None:
+        self._changes.append(ProposedChange(*manifest.key, manifest.file, action, _names(services)))
+
+    def _update_slices(self) -> None:
+        """Let the slices follow the final Services and Pods."""
+        files = {key: file for key, file in self._files.items() if key.kind == "Service"}
+        must_compute = set(self._deleted)
+        for index, change in enumerate(self._changes):
+            if change.kind == "Pod" and change.action != ChangeAction.UNCHANGED:
+                services = self._controller.services_of_pod(ObjectKey(change.kind, change.namespace, change.name))
+                self._changes[index] = change._replace(services=_names(services))
+                must_compute.update(services)
+                files = {**dict.fromkeys(services, change.file), **files}
+        for key, file in files.items():
+            self._controller.update(key, file, key in must_compute)
+
+
+def _names(services: list[ObjectKey]) -> tuple[str, ...]:
+    return tuple(sorted({key.full_name for key in services}))
+
+
+def _content(item: ApiObject) -> ApiObject:
+    """Return an object without kubectl's annotation and without empty fields, for a comparison."""
+    annotations = {key: text for key, text in annotations_of(item).items() if key != LAST_APPLIED}
+    return {**{key: value for key, value in item.items() if value}, "metadata": (labels_of(item), annotations)}

@@ -1,0 +1,207 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Says what a plan does to the floating IPs, pools and blocked ranges of all nodes, and checks them as a whole."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from ipaddress import ip_address, ip_network
+from typing import NamedTuple
+
+from ....module_utils.felix.address_names import BLOCKED_RANGES, FLOATING_IPS, POOLS
+from ....module_utils.trace.model.ranges import subtract, union
+from ....module_utils.trace.model.values import network_ranges
+from ...common.report.host_ranges import compact_hosts
+from ...common.report.traffic import Change
+
+_STOPPED = {"drop": "dropped", "reject": "rejected"}
+
+
+class SummaryLine(NamedTuple):
+    """One change across all hosts."""
+
+    text: str
+    hosts: Sequence[str]
+    #: Whether connections fail that could work before.
+    is_loss: bool = False
+    warning: str = ""
+
+    @property
+    def sentence(self) -> str:
+        """The text with the warning."""
+        return f"{self.text}. Warning: {self.warning}" if self.warning else self.text
+
+
+class Outlook(NamedTuple):
+    """What ``commands/outlook.py`` returns about one host, besides the effects on traffic."""
+
+    #: The value of each entry, by kind.
+    before: Mapping[str, Mapping[str, str]]
+    after: Mapping[str, Mapping[str, str]]
+    addresses: Sequence[str]
+    #: Network and gateway.
+    routes: Sequence[Sequence[str]]
+    #: The networks that kube-proxy treats as those of pods. Only a host that gets a new pool returns them.
+    cluster_cidrs: Sequence[str]
+
+    def changes(self, kind: str) -> Iterator[tuple[str, str | None, str | None]]:
+        """Yield each entry that changes, with its old and new value. None stands for no entry."""
+        old, new = self.before.get(kind, {}), self.after.get(kind, {})
+        return ((entry, old.get(entry), new.get(entry)) for entry in {**old, **new} if old.get(entry) != new.get(entry))
+
+
+#: The changes of connections that each entry explains.
+Explained = Mapping[str, Sequence[Change]]
+
+
+def entry_lines(outlooks: Mapping[str, Outlook], explained: Explained) -> Iterator[SummaryLine]:
+    """Yield the lines about floating IPs, pools and blocked ranges."""
+    for floating_ip in _floating_ips(outlooks):
+        yield from floating_ip.lines(explained.get(floating_ip.address, ()))
+    for (pool, old, new), hosts in _hosts_by_change(outlooks, POOLS).items():
+        yield _pool_line(pool, old, new, {host: outlooks[host] for host in hosts}, explained.get(pool, ()))
+    for (network, old, new), hosts in _hosts_by_change(outlooks, BLOCKED_RANGES).items():
+        yield _range_line(network, old, new, hosts, explained.get(network, ()))
+
+
+def taken_over(outlooks: Mapping[str, Outlook]) -> frozenset[str]:
+    """Return the floating IPs that leave a host, and that another host can receive."""
+    return frozenset(floating_ip.address for floating_ip in _floating_ips(outlooks)
+                     if floating_ip.left and floating_ip.after and not floating_ip.misdirection())
+
+
+def foreign_source_warning(changes: Iterable[Change]) -> str:
+    """Return a warning if connections get a source address that their node does not have."""
+    sources = sorted({source for change in changes for source in change.foreign_sources})
+    return f"the node does not have {', '.join(sources)}, so replies go elsewhere" if sources else ""
+
+
+class _FloatingIP:
+    """One floating IP on all hosts."""
+
+    def __init__(self, address: str, outlooks: Mapping[str, Outlook]) -> None:
+        self.address, self._outlooks = address, outlooks
+        #: The pod by host.
+        self.before, self.after = (
+            {host: pod for host, outlook in outlooks.items()
+             if (pod := getattr(outlook, side).get(FLOATING_IPS, {}).get(address))} for side in ("before", "after"))
+        self.left = [host for host in self.before if host not in self.after]
+        self._joined = [host for host in self.after if host not in self.before]
+
+    def lines(self, changes: Sequence[Change]) -> Iterator[SummaryLine]:
+        """Yield a line if the floating IP changes, or if hosts disagree about its pod."""
+        has_other_pod = [host for host, pod in self.after.items() if self.before.get(host, pod) != pod]
+        events = [self._movement()] if self.left or self._joined else []
+        if has_other_pod:
+            pods = ", ".join(dict.fromkeys(self.after[host] for host in has_other_pod))
+            events.append(f"leads to the pod {pods} on {compact_hosts(has_other_pod)}")
+        if not events and len(set(self.after.values())) > 1:
+            events.append("stays as it is")
+        if events:
+            is_loss = any(change.is_loss for change in changes) or bool(self.left and self.misdirection())
+            yield SummaryLine(f"floating IP {self.address} {', and '.join(events)}",
+                              [*self.left, *self._joined, *has_other_pod] or list(self.after), is_loss, self._warning())
+
+    def misdirection(self) -> str:
+        """Return what leads the address to a host that will not have its rules; empty if nothing is known to."""
+        others = {host: outlook for host, outlook in self._outlooks.items() if host not in self.after}
+        if owners := [host for host, outlook in others.items() if self.address in outlook.addresses]:
+            return f"it is an address of {compact_hosts(owners)}"
+        for host, gateways in self._gateways().items():
+            for other, outlook in others.items():
+                if not gateways.isdisjoint(outlook.addresses):
+                    return f"the route on {host} leads it to {other}"
+        return ""
+
+    def _movement(self) -> str:
+        if self.left and self._joined:
+            return f"moves from {compact_hosts(self.left)} to {compact_hosts(self._joined)}"
+        if self.left:
+            return f"is removed from {compact_hosts(self.left)}"
+        return f"is added on {compact_hosts(self._joined)}"
+
+    def _warning(self) -> str:
+        if not self.after:
+            return "no node of this plan will have it"
+        if len(self.after) > 1:
+            return f"{len(self.after)} nodes will have it: {compact_hosts(list(self.after))}"
+        if misdirection := self.misdirection():
+            return misdirection
+        if (self.left or self._joined) and not self._is_routed():
+            return f"nothing on the nodes routes it to {next(iter(self.after))}. Check that the network does"
+        return ""
+
+    def _is_routed(self) -> bool:
+        gateways = self._gateways()
+        return any(self.address in self._outlooks[host].addresses or "" in gateways.get(host, ())
+                   or any(not others.isdisjoint(self._outlooks[host].addresses) for others in gateways.values())
+                   for host in self.after)
+
+    def _gateways(self) -> dict[str, set[str]]:
+        """Return the gateways of the most specific route on each host. A route to a link has an empty one."""
+        gateways = {}
+        for host, outlook in self._outlooks.items():
+            routes = [(ip_network(network, strict=False), gateway) for network, gateway in outlook.routes]
+            matching = [(network.prefixlen, gateway) for network, gateway in routes
+                        if ip_address(self.address) in network]
+            if matching:
+                gateways[host] = {gateway for length, gateway in matching if length == max(matching)[0]}
+        return gateways
+
+
+def _floating_ips(outlooks: Mapping[str, Outlook]) -> Iterator[_FloatingIP]:
+    addresses = {address: None for outlook in outlooks.values() for side in (outlook.before, outlook.after)
+                 for address in side.get(FLOATING_IPS, {})}
+    return (_FloatingIP(address, outlooks) for address in addresses)
+
+
+def _hosts_by_change(outlooks: Mapping[str, Outlook], kind: str) -> dict[tuple[str, str | None, str | None], list[str]]:
+    hosts: dict[tuple[str, str | None, str | None], list[str]] = {}
+    for host, outlook in outlooks.items():
+        for change in outlook.changes(kind):
+            hosts.setdefault(change, []).append(host)
+    return hosts
+
+
+def _pool_line(pool: str, old: str | None, new: str | None, outlooks: Mapping[str, Outlook],
+               changes: Sequence[Change]) -> SummaryLine:
+    hosts = compact_hosts(list(outlooks))
+    if old is None:
+        text = f"pool {pool} is added on {hosts}, {'with' if new else 'without'} masquerading"
+    elif new is None:
+        text = f"pool {pool} is removed from {hosts}"
+    else:
+        text = f"pool {pool} is {'now' if new else 'no longer'} masqueraded on {hosts}"
+    if any(change.is_loss and "unmasqueraded" in change.effects for change in changes):
+        text += ": pods reach the outside with their own addresses"
+    warnings = [foreign_source_warning(changes), _outside_cluster_cidr(pool, outlooks.values()) if old is None else ""]
+    return SummaryLine(text, list(outlooks), any(change.is_loss for change in changes),
+                       "; ".join(filter(None, warnings)))
+
+
+def _outside_cluster_cidr(pool: str, outlooks: Iterable[Outlook]) -> str:
+    for outlook in outlooks:
+        cidrs = [cidr for cidr in outlook.cluster_cidrs if (":" in cidr) == (":" in pool)]
+        if cidrs and subtract(network_ranges(pool), union(map(network_ranges, cidrs))):
+            return (f"it is outside kube-proxy's cluster CIDR {', '.join(cidrs)}, so Services treat its pods as "
+                    "external clients")
+    return ""
+
+
+def _range_line(network: str, old: str | None, new: str | None, hosts: Sequence[str],
+                changes: Sequence[Change]) -> SummaryLine:
+    where, is_loss = f"on {compact_hosts(hosts)}", any(change.is_loss for change in changes)
+    if new is None:
+        return SummaryLine(f"{network} is no longer blocked {where}", hosts, is_loss)
+    if old:
+        return SummaryLine(f"{network} is {_STOPPED[new]} instead of {_STOPPED[old]} {where}", hosts, is_loss)
+    text = f"{network} is blocked {where}"
+    if is_loss:
+        text += f": forwarded traffic to it is {_STOPPED[new]}"
+    elif any(change.is_unused for change in changes):
+        text += f": unused addresses and ports are {_STOPPED[new]}, and Services keep working"
+    return SummaryLine(text, hosts, is_loss)

@@ -1,0 +1,155 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Collects what a plan says about all hosts: their groups, errors and warnings, and what ``apply`` compares."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+from typing import Any
+
+from ....module_utils.finding import UNKNOWN
+from ....module_utils.kube_proxy.review.outline import Change
+from ....module_utils.trace.compare.traffic import unfinished_of
+from ...common.report.groups import (
+    Group,
+    ModuleResult,
+    error_lines,
+    exact_changes,
+    group_key,
+    read_host,
+    read_result,
+    sort_groups,
+    traffic_key,
+)
+from ...common.report.results import OUTLOOK, error_of
+from ...common.report.values import first_of
+from ..losses import shown_losses
+from ..review import change_keys, stored_review
+from .endpoints import harmful_effects, review_counts, review_diff, review_traffic, without_moved
+from .entry_lines import Outlook, SummaryLine, taken_over
+from .summary import summarize
+
+
+@dataclass
+class Fleet:
+    """The results of all hosts."""
+
+    #: Hosts that are no Nodes, then groups that change the mode, options, anything else. The largest group first.
+    groups: list[Group] = field(default_factory=list)
+    #: Error message by host.
+    failed: dict[str, str] = field(default_factory=dict)
+    #: Why a module had nothing to compare, by host.
+    not_compared: dict[str, list[str]] = field(default_factory=dict)
+    #: Hosts by warning.
+    warnings: dict[str, list[str]] = field(default_factory=dict)
+    #: The ``plan_sha256`` of each module, by host.
+    hashes: dict[str, dict[str, str]] = field(default_factory=dict)
+    #: The dropped and rejected connections that the plan shows, by host, module and effect.
+    losses: dict[str, dict[str, dict[str, list[str]]]] = field(default_factory=dict)
+    #: What a plan for current endpoints stores: the review of each module by host, and the changes that they refer to.
+    reviews: dict[str, dict[str, Any]] = field(default_factory=dict)
+    reviewed_changes: dict[str, list[str]] = field(default_factory=dict)
+    #: In such a plan: the hosts on which a service port gets other endpoints, by service port.
+    moved: dict[str, list[str]] = field(default_factory=dict)
+    #: One line for each change across all hosts, the losses first.
+    changes: list[SummaryLine] = field(default_factory=list)
+
+    @property
+    def changed_hosts(self) -> list[str]:
+        """The hosts on which anything changes."""
+        return [host for group in self.groups if group.changed for host in group.hosts]
+
+    @property
+    def hosts_without_node(self) -> list[str]:
+        """The hosts that are no Nodes of the cluster."""
+        return [host for group in self.groups if not group.are_nodes for host in group.hosts]
+
+
+def read_fleet(results: Path, hosts: Iterable[str], errors: Mapping[str, str]) -> Fleet:
+    """Read the results ``<results>/<host>/<module>.json`` of all hosts. Raises ``ReportError``."""
+    fleet = Fleet()
+    groups: dict[str, Group] = {}
+    outlooks: dict[str, Outlook] = {}
+    for host in hosts:
+        modules = [] if errors.get(host) else read_host(results / host)
+        error = errors.get(host) or "; ".join(error_lines(modules))
+        if error or not modules:
+            fleet.failed[host] = error or "no module recorded a result"
+            continue
+        _add_facts(fleet, host, modules)
+        outlook = read_result(results / host / f"{OUTLOOK}.json") or {}
+        if outlook.get("failed"):
+            fleet.warnings.setdefault("the effects are those of each module alone, and floating IPs and pools are not "
+                                      f"checked: {error_of(outlook)}", []).append(host)
+        elif outlook:
+            outlooks[host] = Outlook(*(outlook[name] for name in Outlook._fields))
+        joint = _joint_traffic(outlook.get("traffic"), modules)
+        key = f"{group_key(modules, _reviewed_changes)} {traffic_key(joint)} {host in outlooks}"
+        group = groups[key] = groups.get(key) or Group([], list(map(_under_review, modules)), joint)
+        group.hosts.append(host)
+        if all(module.review for module in modules):
+            fleet.reviews[host] = {one.name: stored_review(one.review, fleet.reviewed_changes) for one in modules}
+            group.modules = [_add_review(fleet, host, *pair) for pair in zip(group.modules, modules)]
+    fleet.groups = sort_groups(groups.values())
+    moved = taken_over(outlooks)
+    for group in fleet.groups:
+        group.taken_over = moved
+    fleet.changes = summarize(fleet.groups, outlooks)
+    return fleet
+
+
+def _add_facts(fleet: Fleet, host: str, modules: Sequence[ModuleResult]) -> None:
+    """Record the warnings of a host, and what ``apply`` compares."""
+    for module in modules:
+        reasons = [f"not compared: {finding.evidence}" for finding in module.findings if finding.severity == UNKNOWN]
+        for reason in reasons:
+            fleet.not_compared.setdefault(host, []).append(f"{module.name}: {reason}")
+        for warning in (*reasons, *module.warnings):
+            fleet.warnings.setdefault(f"{module.name}: {warning}", []).append(host)
+    fleet.hashes[host] = {module.name: module.plan_sha256 for module in modules}
+    if losses := {module.name: shown for module in modules if (shown := shown_losses(module.traffic))}:
+        fleet.losses[host] = losses
+
+
+def _joint_traffic(traffic: Mapping[str, Any] | None, modules: Sequence[ModuleResult]) -> Mapping[str, Any] | None:
+    """Return the effects of all modules together, without moving endpoints if the plan separates them."""
+    for module in modules:
+        if traffic and "changes" in module.review:
+            traffic = without_moved(traffic, list(map(Change._make, module.review["changes"])), module.review["moved"])
+    return traffic
+
+
+def _reviewed_changes(module: ModuleResult) -> list[Any]:
+    return change_keys(module.review["changes"]) if "changes" in module.review else exact_changes(module)
+
+
+def _under_review(module: ModuleResult) -> ModuleResult:
+    """Return a result without the movement of endpoints, if the module has separated it."""
+    if "changes" not in module.review:
+        return module
+    changes = list(map(Change._make, module.review["changes"]))
+    return replace(module, counts=review_counts(changes), diff=review_diff(changes, module.review["diff_limit"]),
+                   traffic=review_traffic(module.traffic, changes, module.review["moved"]))
+
+
+def _add_review(fleet: Fleet, host: str, shown: ModuleResult, module: ModuleResult) -> ModuleResult:
+    """Return the result that a group shows, with the changes of one more host. Record what else that host has."""
+    if "changes" not in module.review:
+        return shown
+    for name in module.review["moved"]:
+        fleet.moved.setdefault(name, []).append(host)
+    if module.traffic and (unfinished := unfinished_of(module.traffic)):
+        # A group shows the effects on its first host, and none if only endpoints move.
+        fleet.warnings.setdefault(f"with the current endpoints, {unfinished}", []).append(host)
+    hidden = sorted(harmful_effects(module.traffic) - harmful_effects(shown.traffic))
+    if hidden:
+        effects = first_of(f"{name} is {effect}" for effect, name in hidden)
+        fleet.warnings.setdefault(f"with the current endpoints, traffic to {effects}", []).append(host)
+    known = set(map(tuple, shown.review["changes"]))
+    more = [one for one in module.review["changes"] if tuple(one) not in known]
+    if not more:
+        return shown
+    return _under_review(replace(shown, review={**shown.review, "changes": [*shown.review["changes"], *more]}))

@@ -1,0 +1,202 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Formats the changes on a fleet as a table for the terminal, as Markdown and as data for ``plan.json``."""
+
+from __future__ import annotations
+
+import difflib
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any
+
+from ....module_utils.messages import printable
+from ....module_utils.netfilter.diff_entry import DiffEntry
+from ...common.report.changes import format_changes, format_options
+from ...common.report.groups import Group
+from ...common.report.host_ranges import compact_hosts
+from ...common.report.markdown import as_text, bullets, code_block, section, table, warnings_section
+from ...common.report.traffic import PLAN, describe_effects, harmful_lines
+from ...common.report.values import first_of
+from .fleet import Fleet
+from .preview import PreviewReport
+
+_HEADER = ("nodes", "module", "changes")
+#: Maximum width of the first two columns.
+_MAX_WIDTH = 40
+#: Number of chains and sets that a line of details names.
+_MAX_NAMES = 6
+#: Number of lines that the terminal shows of each list of a preview.
+_MAX_LINES = 10
+WINDOW_NOTE = "The plan was made with these settings. Give apply the same inventory, limit and variables."
+_NO_NODE = ("not a Node of the cluster. Apply gives such a host rules like a node, or refuses it with nodenet_strict. "
+            "Leave it out with nodenet_hosts, or set node_name if it is a node")
+
+
+def format_table(fleet: Fleet, details: bool = False) -> list[str]:
+    """Return the lines of the table. Effects on traffic have a line only if they are harmful."""
+    rows = [_HEADER, *_rows(fleet, traffic=True, details=details)]
+    widths = [min(_MAX_WIDTH, max(len(row[column]) for row in rows)) for column in (0, 1)]
+    lines = [f"WARNING ({compact_hosts(hosts)}): {text}" for text, hosts in first_warnings(fleet).items()]
+    lines += [f"{nodes:<{widths[0]}}  {module:<{widths[1]}}  {text}".rstrip() for nodes, module, text in rows]
+    lines += [f"endpoints: {format_movement(fleet)}"] if fleet.moved else []
+    lines += [f"warning ({compact_hosts(hosts)}): {text}" for text, hosts in fleet.warnings.items()]
+    return list(map(printable, lines))
+
+
+def format_lines(fleet: Fleet) -> dict[str, bool]:
+    """Return the lines of the summary for the terminal, and whether each is about a loss."""
+    return {printable(f"LOSS: {line.sentence}" if line.is_loss else line.sentence): line.is_loss
+            for line in fleet.changes}
+
+
+def format_preview(preview: PreviewReport | None) -> list[str]:
+    """Return the lines about the manifests of a preview for the terminal; none for a plan."""
+    sections = {**preview.sections(with_unchanged=False), "REFUSED": preview.refused} if preview else {}
+    lines = []
+    for title, texts in sections.items():
+        if texts:
+            more = [f"  and {len(texts) - _MAX_LINES} more in plan.md"] if len(texts) > _MAX_LINES else []
+            lines += [f"{title}:", *(printable(f"  {text}") for text in texts[:_MAX_LINES]), *more]
+    return ["", *lines] if lines else []
+
+
+def first_warnings(fleet: Fleet) -> dict[str, list[str]]:
+    """Return hosts by warning, for the warnings that stand before everything else."""
+    hosts = fleet.hosts_without_node
+    return {_NO_NODE: hosts} if hosts else {}
+
+
+def format_movement(fleet: Fleet) -> str:
+    """Return which service ports get other endpoints, in a plan for current endpoints."""
+    hosts = compact_hosts(sorted({host for hosts in fleet.moved.values() for host in hosts}))
+    moved = f"{first_of(sorted(fleet.moved))} moved on {hosts}" if fleet.moved else "none moved"
+    return f"{moved}. Apply reads them again"
+
+
+def format_summary(fleet: Fleet) -> str:
+    """Return the number of hosts with changes, without changes and with errors."""
+    unchanged = sum(len(group.hosts) for group in fleet.groups if not group.changed)
+    total = unchanged + len(fleet.changed_hosts) + len(fleet.failed)
+    failed = f", {len(fleet.failed)} failed" if fleet.failed else ""
+    nodes = "1 node" if total == 1 else f"{total} nodes"
+    return f"{nodes}: {len(fleet.changed_hosts)} to change, {unchanged} unchanged{failed}"
+
+
+def format_markdown(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None,
+                    preview: PreviewReport | None = None) -> str:
+    """Return the content of ``plan.md``.
+
+    These are the summary, the items of ``about``, the table, the lines of ``window`` by subject, what changes for
+    traffic, and one diff for each group of hosts.
+    """
+    lines = _heading(fleet, preview)
+    for text, hosts in first_warnings(fleet).items():
+        lines += [f"> **Warning:** {as_text(compact_hosts(hosts))}: {as_text(text)}.", ""]
+    for line in fleet.changes:
+        lines.append(f"- {'**Loss:** ' if line.is_loss else ''}{as_text(line.sentence)}")
+    for title, texts in preview.sections().items() if preview else ():
+        lines += section(title, bullets(texts))
+    lines += ["", "## Details", ""] if fleet.changes or preview else []
+    lines += [*bullets(f"{name}: {value}" for name, value in about.items()), "", *table(_HEADER, _rows(fleet)),
+              *_window(window or {}), *_traffic(fleet), *warnings_section(fleet.warnings)]
+    for group in fleet.groups:
+        if group.changed:
+            lines += ["", f"## {as_text(compact_hosts(group.hosts))}", *_group_diff(group)]
+    lines += section("Moved endpoints",
+                     bullets(f"{name}: {compact_hosts(hosts)}" for name, hosts in sorted(fleet.moved.items())))
+    return "\n".join(lines) + "\n"
+
+
+def plan_data(fleet: Fleet) -> dict[str, Any]:
+    """Return the content of ``plan.json``."""
+    warnings = {**first_warnings(fleet), **{line.sentence: line.hosts for line in fleet.changes if line.warning},
+                **fleet.warnings}
+    return {"changes": change_data(fleet), "hosts": fleet.hashes, "losses": fleet.losses, "failed": fleet.failed,
+            "groups": group_data(fleet),
+            "warnings": [{"text": text, "hosts": hosts} for text, hosts in warnings.items()]}
+
+
+def change_data(fleet: Fleet) -> list[dict[str, Any]]:
+    """Return the lines of the summary as data."""
+    return [{"text": line.text, "hosts": list(line.hosts), "loss": line.is_loss, "warning": line.warning}
+            for line in fleet.changes]
+
+
+def group_data(fleet: Fleet) -> list[dict[str, Any]]:
+    """Return the groups of hosts with counts and names, without diffs."""
+    return [{"nodes": compact_hosts(group.hosts), "hosts": group.hosts, "changed": group.changed,
+             "modules": {module.name: {"changed": module.changed, "plan": dict(module.counts),
+                                       "plan_sha256": module.plan_sha256, "chains": module.changed_names()}
+                         for module in group.modules}}
+            for group in fleet.groups]
+
+
+def _heading(fleet: Fleet, preview: PreviewReport | None) -> list[str]:
+    lines = ["# Preview" if preview else "# Plan", "", format_summary(fleet) + ".", ""]
+    for text in preview.refused if preview else ():
+        lines += [f"> **Refused:** {as_text(text)}.", ""]
+    return lines
+
+
+def _window(window: Mapping[str, Sequence[str]]) -> list[str]:
+    if not window:
+        return []
+    items = []
+    for subject, lines in window.items():
+        if len(lines) == 1:
+            items += bullets([f"{subject}: {lines[0]}"])
+        else:
+            items += [*bullets([f"{subject}:"]), *(f"  {item}" for item in bullets(lines))]
+    return section("Change window", [WINDOW_NOTE, "", *items])
+
+
+def _traffic(fleet: Fleet) -> Iterator[str]:
+    """Yield what changes for connections, the group of hosts with the most harmful effect first."""
+    found = [(group, traffic) for group in fleet.groups if group.changed and (traffic := group.traffic(PLAN))]
+    if found:
+        yield from ("", "## Traffic")
+    for group, traffic in sorted(found, key=lambda pair: min(map(PLAN.harm, pair[1].changes), default=99)):
+        yield from ("", f"**{as_text(compact_hosts(group.hosts))}**: {describe_effects(traffic, PLAN)}")
+        if traffic.changes:
+            yield from ("", *bullets(change.text for change in traffic.changes))
+        if traffic.count > len(traffic.changes):
+            yield f"- and {traffic.count - len(traffic.changes)} more"
+
+
+def _rows(fleet: Fleet, traffic: bool = False, details: bool = False) -> Iterator[tuple[str, str, str]]:
+    for group in fleet.groups:
+        nodes = compact_hosts(group.hosts)
+        if not group.changed:
+            yield nodes, "all modules" if len(group.modules) > 1 else group.modules[0].name, "nothing"
+            continue
+        for module in group.modules:
+            if not module.changed:
+                continue
+            name = module.name
+            for text in (*format_options(module.option_changes), format_changes(module)):
+                yield nodes, name, text
+                nodes = name = ""
+            for place, names in module.changed_names().items() if details else ():
+                more = f" and {len(names) - _MAX_NAMES} more" if len(names) > _MAX_NAMES else ""
+                yield "", "", f"  {place}: {', '.join(names[:_MAX_NAMES])}{more}"
+        total = group.traffic(PLAN) if traffic else None
+        for line in harmful_lines(total, PLAN) if total else ():
+            yield nodes, "traffic", line
+    hosts_by_error: dict[str, list[str]] = {}
+    for host, text in fleet.failed.items():
+        hosts_by_error.setdefault(" ".join(text.split()), []).append(host)
+    for text, hosts in hosts_by_error.items():
+        yield compact_hosts(hosts), "FAILED", text
+
+
+def _group_diff(group: Group) -> Iterator[str]:
+    for module in group.modules:
+        if not module.changed:
+            continue
+        yield from ("", f"### {module.name}: {format_changes(module)}")
+        for entry in module.diff:
+            yield from ("", *code_block("diff", _unified_diff(entry)))
+
+
+def _unified_diff(entry: DiffEntry) -> Sequence[str]:
+    return list(difflib.unified_diff(*entry.lines(), f"before: {entry.header}", f"after: {entry.header}", lineterm=""))

@@ -1,0 +1,37 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Selects what the page of a plan contains."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any
+
+from ...common.report.changes import format_options
+from ...common.report.page.content import Page
+from ...common.report.traffic import PLAN
+from .fleet import Fleet
+from .formats import WINDOW_NOTE, first_warnings, format_summary
+from .preview import PreviewReport
+
+
+def plan_page(fleet: Fleet, about: Mapping[str, Any], window: Mapping[str, Sequence[str]] | None = None,
+              preview: PreviewReport | None = None) -> Page:
+    """Return the page of a plan. ``window``: lines about the change window, by subject."""
+    failed: dict[str, list[str]] = {}
+    for host, error in fleet.failed.items():
+        failed.setdefault(error, []).append(host)
+    options: dict[str, list[str]] = {}
+    for group in fleet.groups:
+        for module in group.modules:
+            for text in format_options(module.option_changes):
+                options.setdefault(f"{module.name}: {text}", []).extend(group.hosts)
+    return Page("Preview" if preview else "Plan", format_summary(fleet), about, PLAN, fleet.groups, failed,
+                fleet.warnings, traffic_title="What changes for traffic", rules_title="Changed rules",
+                rest="The file plan.md has all of them.", template=Path(__file__).with_name("plan.html.j2"),
+                sections={"options": options, "first_warnings": first_warnings(fleet), "window": window,
+                          "window_note": WINDOW_NOTE, "changes": fleet.changes,
+                          "refused": preview.refused if preview else (),
+                          "manifests": preview.sections() if preview else {}})

@@ -1,0 +1,51 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Lets the playbooks read the cluster from ``node_cluster``, the variable of the role ``node``."""
+
+from __future__ import annotations
+
+import os
+import re
+from collections.abc import Mapping
+from typing import Any
+
+from ansible.errors import AnsibleError
+from ansible.utils.display import Display
+
+from ..host_variables import variables_by_host
+from ..settings import Variables, cluster_paths
+
+_is_snapshot = re.compile(r"/cluster-[0-9a-f]{64}\.json\.gz$").search
+_OTHER_SOURCES = ("nodenet_cluster_file", "nodenet_cluster_objects", "nodenet_cluster_api")
+
+
+def shared_files(variables: Variables) -> list[str]:
+    """Return the files in ``node_cluster`` if they exist, and all hosts of the play have the same; otherwise none."""
+    paths = _files(variables)
+    if not paths or not all(map(os.path.exists, paths)):
+        return []
+    return paths if all(_files(of_host) == paths for _host, of_host in variables_by_host(variables)) else []
+
+
+def warn_if_replaced(variables: Variables, source: Mapping[str, Any]) -> None:
+    """Warn if the inventory gives the role ``node`` another cluster than ``source``, which the playbook reads."""
+    if not {"node_cluster", *_OTHER_SOURCES}.isdisjoint(variables.extra):
+        return
+    paths, files = _files(variables), source.get("file") or ()
+    if not paths or sorted(paths) == sorted(files) or any(map(_is_snapshot, [*paths, *files])):
+        return
+    name = next((name for name in _OTHER_SOURCES if variables.raw.get(name) is not None), "the inventory plugin")
+    Display().warning(f"node_cluster: {', '.join(paths)} is ignored, because this playbook reads the cluster of "
+                      f"{name}. So the role node can write other rules than this playbook expects")
+
+
+def _files(variables: Variables) -> list[str]:
+    """Return the real paths on the controller. The task of a module reports an invalid variable."""
+    try:
+        if variables.is_on("kube_nat_remote_src") or variables.is_on("calico_nat_remote_src"):
+            return []
+        paths = cluster_paths(variables.get("node_cluster"), variables)
+    except (AnsibleError, ValueError):
+        return []
+    return list(map(os.path.realpath, paths)) if isinstance(paths, list) else []

@@ -1,0 +1,53 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Saves a snapshot of the cluster for a playbook."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ansible.errors import AnsibleActionFail
+from ansible.utils.display import Display
+
+from ..inner_action import load_action
+from ..settings import OF_NODE_CLUSTER, Variables, snapshot_options
+from ..templating import as_text
+from .node_cluster import shared_files
+
+#: The role ``node`` makes none of these checks. So for its variable, a playbook makes only those that the user sets.
+_AS_THE_ROLE = {"allow_empty": True, "max_service_loss_percent": 100, "overlaps": "warn"}
+
+
+def save_snapshot(action: Any, variables: Variables, arguments: Mapping[str, Any],
+                  names: Mapping[str, str] | None = None, preview: object = None) -> dict[str, Any]:
+    """Return the result of ``cluster_snapshot``. ``arguments``: its source and the options that no user sets.
+
+    ``names``: the variables of those options that do not come from the usual one. ``preview``: the attribute of that
+    name of the action plugin.
+    """
+    options = snapshot_options(arguments, variables)
+    options.variables.update(names or {})
+    inner = load_action(action, "cluster_snapshot", "cluster_snapshot", options.values)
+    inner.preview = preview
+    try:
+        return dict(inner.run(task_vars=variables.raw))
+    except AnsibleActionFail as error:
+        raise AnsibleActionFail(options.name_variables(error.message)) from None
+
+
+def save_node_cluster(action: Any, variables: Variables, arguments: Mapping[str, Any],
+                      preview: object = None) -> dict[str, Any]:
+    """Return the snapshot of ``node_cluster``; an empty result if each host has its own input."""
+    paths = shared_files(variables)
+    if not paths:
+        for name in ("nodenet_select", "nodenet_planned_input"):
+            if variables.raw.get(name):
+                Display().warning(f"{name} is ignored, because the hosts do not share one cluster. Set "
+                                  "nodenet_cluster_file, or the same node_cluster for all hosts")
+        return {}
+    source = variables.with_values({"nodenet_cluster_file": as_text(paths)}).get("fleet_source")
+    snapshot = save_snapshot(action, variables, {**source, **_AS_THE_ROLE, **arguments}, {"file": "node_cluster"},
+                             preview)
+    return snapshot if preview else {**snapshot, OF_NODE_CLUSTER: paths}

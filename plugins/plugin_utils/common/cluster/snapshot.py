@@ -1,0 +1,124 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The directory with snapshots of a cluster on the controller. It also has the services of the last snapshot."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+import os
+from collections.abc import Collection
+from contextlib import suppress
+from typing import NamedTuple
+
+from ....module_utils.cluster.file import ClusterFileError
+from ....module_utils.messages import one_line
+from ....module_utils.stored.format import NewerFormatError, StateError
+from ....module_utils.stored.formats import LAST_SERVICES
+from ..files import file_errors, sha256_in_name, sha256_of, write_private
+
+#: Number of snapshots that are kept.
+_KEPT = 5
+_LAST = "last.json"
+#: Number of names in a message.
+_SHOWN = 10
+
+
+class Snapshot(NamedTuple):
+    """A snapshot in the directory."""
+
+    path: str
+    sha256: str
+    #: Whether the file did not exist before.
+    is_new: bool
+
+
+class SnapshotFolder:
+    """A directory that only the current user and root can write to. It is created if it does not exist."""
+
+    def __init__(self, path: str) -> None:
+        self.path = os.path.abspath(path)
+        try:
+            os.makedirs(self.path, mode=0o700, exist_ok=True)
+            status = os.stat(self.path)
+        except OSError as error:
+            raise ClusterFileError(f"dest: {self.path} cannot be used: {error.strerror}") from None
+        if status.st_mode & 0o022 or status.st_uid not in (0, os.geteuid()):
+            raise ClusterFileError(f"dest: other users can write to {self.path} (mode {status.st_mode & 0o7777:04o}, "
+                                   f"owner {status.st_uid}). Change its mode and owner, or use a new directory")
+
+    def last_services(self) -> set[str]:
+        """Return the services of the last accepted snapshot; an empty set if there is none."""
+        path = os.path.join(self.path, _LAST)
+        try:
+            with open(path, encoding="utf-8") as file:
+                names = LAST_SERVICES.read(json.load(file), path)["services"]
+            if not isinstance(names, list) or not all(isinstance(name, str) for name in names):
+                raise ValueError("services is not a list of names")
+        except FileNotFoundError:
+            return set()
+        except NewerFormatError as error:
+            raise ClusterFileError(str(error)) from None
+        except (OSError, ValueError, KeyError, TypeError, StateError) as error:
+            raise ClusterFileError(f"{path} cannot be read: {error}. It has the services of the last snapshot. Remove "
+                                   "it to skip the check for lost services once") from None
+        return set(names)
+
+    def accept(self, services: Collection[str], sha256: str) -> None:
+        """Save the services that the next snapshot is compared with."""
+        content = LAST_SERVICES.stamp({"services": sorted(services), "sha256": sha256})
+        with file_errors("dest"):
+            write_private(os.path.join(self.path, _LAST), json.dumps(content).encode())
+
+    def write(self, data: bytes) -> Snapshot:
+        """Write a snapshot, unless the same one exists, and remove old ones."""
+        sha256 = hashlib.sha256(data).hexdigest()
+        path = os.path.join(self.path, f"cluster-{sha256}.json.gz")
+        with file_errors("dest"):
+            is_new = not os.path.exists(path) or sha256_of(path) != sha256
+            if is_new:
+                write_private(path, data)
+            else:
+                os.utime(path)
+            self._remove_old(path)
+        return Snapshot(path, sha256, is_new)
+
+    def _remove_old(self, current: str) -> None:
+        snapshots = [(entry.stat().st_mtime_ns, entry.path) for entry in os.scandir(self.path)
+                     if sha256_in_name(entry.name)]
+        for _modified, path in sorted(snapshots, reverse=True)[_KEPT:]:
+            if path != current:
+                with suppress(FileNotFoundError):
+                    os.unlink(path)
+
+
+class Guards:
+    """The checks that keep a suspicious input from being written to nodes. For an audit, they only collect notes."""
+
+    def __init__(self, audit: bool) -> None:
+        self._audit = audit
+        self.notes: list[str] = []
+
+    def refuse(self, problem: str, advice: str) -> None:
+        """Raise ``ClusterFileError``, or add a note."""
+        if not self._audit:
+            raise ClusterFileError(f"{problem}. {advice}")
+        self.notes.append(f"{problem}. Plan and apply refuse this input")
+
+    def lost_services(self, folder: SnapshotFolder, current: Collection[str], max_percent: int) -> list[str]:
+        """Return the services that are missing since the last accepted snapshot, sorted. Refuse too many."""
+        try:
+            last = folder.last_services()
+        except ClusterFileError as error:
+            if not self._audit:
+                raise
+            self.notes.append(str(error))
+            return []
+        lost = sorted(last.difference(current))
+        if len(lost) * 100 > max_percent * len(last):
+            names = ", ".join(map(one_line, lost[:_SHOWN]))
+            more = f", … ({len(lost) - _SHOWN} more)" if len(lost) > _SHOWN else ""
+            self.refuse(f"{len(lost)} of {len(last)} services are missing since the last snapshot: {names}{more}",
+                        f"If this is expected, increase max_service_loss_percent ({max_percent})")
+        return lost

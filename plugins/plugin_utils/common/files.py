@@ -1,0 +1,98 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Helpers for files on the controller."""
+
+from __future__ import annotations
+
+import fcntl
+import hashlib
+import os
+import pickle
+import re
+import tempfile
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+from typing import TypeVar
+
+import ansible.constants as C
+
+from ...module_utils.cluster.file import ClusterFileError
+
+#: The top directory of the collection.
+COLLECTION = Path(__file__).resolve().parents[3]
+
+_Value = TypeVar("_Value")
+_snapshot_name = re.compile(r"cluster-([0-9a-f]{64})\.json\.gz").fullmatch
+
+
+def sha256_of(path: str) -> str:
+    """Return the SHA-256 of a file."""
+    with open(path, "rb") as file:
+        return hashlib.sha256(file.read()).hexdigest()
+
+
+def sha256_in_name(path: str) -> str | None:
+    """Return the SHA-256 in the file name of a snapshot, or None for other files."""
+    match = _snapshot_name(os.path.basename(path))
+    return match[1] if match else None
+
+
+def write_private(path: str, data: bytes) -> None:
+    """Write a file atomically, with access for the current user only."""
+    # mkstemp does not follow links that other users could have created in the directory.
+    handle, temporary = tempfile.mkstemp(prefix=".nodenet-", dir=os.path.dirname(path))
+    try:
+        with os.fdopen(handle, "wb") as file:
+            file.write(data)
+            # Ansible's directory of this run need not survive a crash.
+            if not path.startswith(f"{C.DEFAULT_LOCAL_TMP}/"):
+                file.flush()
+                os.fsync(file.fileno())
+        os.replace(temporary, path)
+    except BaseException:
+        os.unlink(temporary)
+        raise
+
+
+@contextmanager
+def file_errors(option: str) -> Iterator[None]:
+    """Convert an ``OSError`` to a ``ClusterFileError`` that names the option and the file."""
+    try:
+        yield
+    except OSError as error:
+        raise ClusterFileError(f"{option}: {error.filename or 'a file'}: {error.strerror or error}") from None
+
+
+def once_per_run(folder: str, purpose: str, paths: Iterable[str], compute: Callable[[str], _Value]) -> _Value:
+    """Return what is computed from files. The first caller computes it while the others wait.
+
+    ``folder``: Ansible's private directory for this run, which all forks share. ``compute`` gets an unused path in it,
+    and runs again if a file is replaced. Raises its ``ClusterFileError`` in all callers.
+    """
+    identity = "\0".join([purpose, *map(_identity, paths)])
+    name = os.path.join(folder, "nodenet-" + hashlib.sha256(identity.encode(errors="surrogateescape")).hexdigest())
+    result: _Value | ClusterFileError
+    with file_errors("cluster"), open(name + ".lock", "w", encoding="ascii") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        if os.path.exists(name + ".result"):
+            with open(name + ".result", "rb") as file:
+                result = pickle.load(file)
+        else:
+            try:
+                result = compute(name)
+            except ClusterFileError as error:
+                result = error
+            write_private(name + ".result", pickle.dumps(result))
+    if isinstance(result, ClusterFileError):
+        raise result
+    return result
+
+
+def _identity(path: str) -> str:
+    try:
+        status = os.stat(path)
+    except OSError as error:
+        raise ClusterFileError(f"cluster: {path} cannot be read: {error}") from None
+    return f"{os.path.realpath(path)}\0{status.st_mtime_ns}\0{status.st_size}\0{status.st_ino}"

@@ -1,0 +1,55 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Runs the task of a module as the roles and playbooks need it: with options from variables, and a recorded result."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any
+
+from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
+from ansible.module_utils.parsing.convert_bool import boolean
+
+from .near_misses import refuse_near_misses
+from .report.diff import with_explained_diff
+from .report.pending import note_recorded
+from .report.results import UNREACHABLE, Recorder, without_index
+from .settings import Options, Variables, is_switched_on, task_options
+from .unknown_variables import warn_about_unknown
+
+
+def run_task(task: Any, variables: Variables, run_module: Callable[[Options], dict[str, Any]]) -> dict[str, Any]:
+    """Return the result of a task. ``task``: Ansible's object. ``run_module`` runs the module on the node."""
+    warn_about_unknown(variables.raw)
+    module = task.action.rpartition(".")[2]
+    try:
+        if not is_switched_on(module, variables):
+            return {"changed": False, "skipped": True, "skip_reason": "a variable has switched the module off"}
+        if variables.get("nodenet_role_options"):
+            refuse_near_misses(variables)
+    except ValueError as error:
+        raise AnsibleActionFail(str(error)) from None
+
+    def run() -> dict[str, Any]:
+        return run_module(task_options(module, task.args, variables))
+
+    folder = variables.get("nodenet_results_dir")
+    if not folder:
+        return with_explained_diff(without_index(run()))
+    recorder = Recorder(str(folder), str(variables.raw["inventory_hostname"]), module)
+    if not boolean(variables.get("nodenet_results_only"), strict=False):
+        result = run()
+        recorder.write(result)
+        return without_index(result)
+    try:
+        result = run()
+    except AnsibleConnectionFailure as error:
+        result = {"failed": True, "msg": f"{UNREACHABLE}: {error.message}", "unreachable": True}
+    except AnsibleError as error:
+        result = {"failed": True, "msg": error.message}
+    recorder.write(result)
+    note_recorded(module, result, variables)
+    # The task of a host that failed is shown as skipped. The report shows the error. Check mode changes nothing.
+    return {"changed": bool(result.get("changed")) and not task.check_mode, "skipped": bool(result.get("failed")),
+            "unreachable_node": "unreachable" in result}

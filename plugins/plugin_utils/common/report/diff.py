@@ -1,0 +1,34 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Adds to the diff of a module what its lines do not show."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from typing import Any
+
+from ....module_utils.messages import printable
+from ....module_utils.trace.compare.traffic import unfinished_of
+from .changes import format_options
+
+
+def with_explained_diff(result: dict[str, Any]) -> dict[str, Any]:
+    """Return a result that shows above its diff which options change, and what changes for connections."""
+    lines = []
+    if result.get("changed") and result.get("option_changes"):
+        lines += ["Options that change:", *format_options(result["option_changes"])]
+    if result.get("diff") and result.get("traffic"):
+        lines += ["What changes for connections:", *_traffic_lines(result["traffic"])]
+    if not lines:
+        return result
+    return {**result, "diff": [{"prepared": "".join(f"# {printable(line)}\n" for line in lines)}, *result["diff"]]}
+
+
+def _traffic_lines(traffic: Mapping[str, Any]) -> list[str]:
+    lines = [change["text"] for change in traffic["changes"]]
+    if traffic["count"] > len(lines):
+        lines.append(f"{traffic['count'] - len(lines)} more changes")
+    if not traffic["complete"]:
+        lines.append(unfinished_of(traffic))
+    return lines or ["no change for connections"]

@@ -1,0 +1,210 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Reads the recorded module results of many hosts, and groups hosts with the same changes."""
+
+from __future__ import annotations
+
+import hashlib
+import json
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from datetime import datetime, timezone
+from itertools import zip_longest
+from pathlib import Path
+from typing import Any
+
+from ....module_utils.agent.last_applied import MODULE_ORDER
+from ....module_utils.finding import Finding
+from ....module_utils.netfilter.diff_entry import DIFF_INDEX, DiffEntry
+from ....module_utils.reconcile.dataplane import PlanSummary
+from ....module_utils.reconcile.differences import Differences, Names
+from ....module_utils.reconcile.drift import findings_of
+from ....module_utils.reconcile.result import SUMMARY, RunResult
+from ....module_utils.trace.compare.traffic import subject_of
+from .results import NODE_UNREACHABLE, error_of
+from .traffic import Traffic, View, add_traffic, read_traffic
+
+
+class ReportError(Exception):
+    """A result cannot be read."""
+
+
+@dataclass(frozen=True)
+class ModuleResult:
+    """The changes of one module on one host."""
+
+    name: str
+    changed: bool
+    #: ``plan_sha256`` of the module, empty if nothing changes.
+    plan_sha256: str
+    #: Number of objects by type (``chains``, ``rules``, …) and change (``added``, ``changed``, ``removed``).
+    counts: Mapping[str, Mapping[str, int]]
+    diff: Sequence[DiffEntry]
+    warnings: Sequence[str]
+    #: Whether the last-applied configuration on the node changes.
+    configuration_changed: bool
+    #: Error message of the module, empty if it succeeded.
+    error: str
+    findings: Sequence[Finding]
+    is_unreachable: bool
+    #: The version of kube-proxy that was detected; empty if a source is missing.
+    version: str
+    #: The field ``traffic`` of the result, or None if the module did not compute it.
+    traffic: Mapping[str, Any] | None
+    #: The field ``review`` of the result. Only a plan for current endpoints has it.
+    review: Mapping[str, Any] = field(default_factory=dict)
+    #: The field ``option_changes`` of the result.
+    option_changes: Sequence[Mapping[str, Any]] = ()
+    #: What an audit returns for the checks across nodes.
+    summary: dict[str, Any] = field(default_factory=dict)
+    #: False if the result has the field ``not_compared``.
+    is_compared: bool = True
+    #: The field ``is_node`` of the result.
+    is_node: bool = True
+
+    def changed_names(self) -> dict[str, list[str]]:
+        """Return the changed chains and sets by diff header, such as ``ipv4 nat``, or why they are left out."""
+        return {entry.header: list(entry.names or filter(None, [entry.note])) for entry in self.diff}
+
+
+@dataclass
+class Group:
+    """Hosts with the same changes."""
+
+    hosts: list[str]
+    modules: Sequence[ModuleResult]
+    #: The field ``traffic`` for all modules together, if several change rules.
+    joint_traffic: Mapping[str, Any] | None = None
+    #: The floating IPs that leave these hosts, but that other hosts take over.
+    taken_over: frozenset[str] = frozenset()
+
+    @property
+    def changed(self) -> bool:
+        """Whether anything changes on these hosts."""
+        return any(module.changed for module in self.modules)
+
+    @property
+    def are_nodes(self) -> bool:
+        """False if the cluster has Nodes, and these hosts are none of them."""
+        return all(module.is_node for module in self.modules)
+
+    def traffic(self, view: View) -> Traffic | None:
+        """Return what changes for connections, or None if a module that changes rules did not compute it."""
+        changed = [module for module in self.modules if module.changed and (module.diff or module.traffic)]
+        fields = [self.joint_traffic] if self.joint_traffic else [module.traffic for module in changed]
+        total = add_traffic([self._read(traffic) for traffic in fields if traffic], view)
+        return total if all(fields) or total.count or total.unfinished else None
+
+    def _read(self, field_of_result: Mapping[str, Any]) -> Traffic:
+        traffic = read_traffic(field_of_result)
+        return replace(traffic, changes=[
+            change._replace(is_loss=False) if change.entries and self.taken_over.issuperset(change.entries) else change
+            for change in traffic.changes])
+
+
+def read_groups(results: Path, hosts: Iterable[str]) -> list[Group]:
+    """Read the results of the modules that succeeded, and group the hosts. Raises ``ReportError``."""
+    groups: dict[str, Group] = {}
+    for host in hosts:
+        modules = [module for module in read_host(results / host) if not module.error]
+        groups.setdefault(group_key(modules), Group([], modules)).hosts.append(host)
+    return sort_groups(groups.values())
+
+
+def error_lines(modules: Sequence[ModuleResult]) -> list[str]:
+    """Return the errors of the modules on a host. An error that all modules have, such as a lost connection, is one."""
+    errors = {module.name: module.error for module in modules if module.error}
+    texts = set(errors.values())
+    if len(texts) == 1 and (len(errors) == len(modules) > 1 or any(one.is_unreachable for one in modules)):
+        return list(texts)
+    return [f"{name}: {text}" for name, text in errors.items()]
+
+
+def read_host(folder: Path, now: datetime | None = None) -> list[ModuleResult]:
+    """Read the results of the modules on one host. Raises ``ReportError``."""
+    results = read_results(folder)
+    audit = read_result(folder / "node_audit.json")
+    if audit is not None:
+        results = audit.get("modules") or {MODULE_ORDER[0]: audit}
+    try:
+        return [_module_result(name, found, now or datetime.now(timezone.utc))
+                for name in MODULE_ORDER if (found := results.get(name)) is not None]
+    except (KeyError, TypeError, ValueError) as error:
+        raise ReportError(f"{folder}: a result is damaged: {error!r}") from error
+
+
+def read_results(folder: Path) -> dict[str, dict[str, Any]]:
+    """Return the results of the modules on one host as they were recorded. Raises ``ReportError``."""
+    return {name: found for name in MODULE_ORDER if (found := read_result(folder / f"{name}.json")) is not None}
+
+
+def read_result(path: Path) -> dict[str, Any] | None:
+    """Return a recorded result; None if there is none. Raises ``ReportError``."""
+    try:
+        return dict(json.loads(path.read_text(encoding="utf-8")))
+    except FileNotFoundError:
+        return None
+    except (OSError, ValueError, TypeError) as error:
+        raise ReportError(f"{path}: the result of {path.stem} cannot be read: {error}") from error
+
+
+def _findings(name: str, result: Mapping[str, Any], now: datetime) -> list[Finding]:
+    if result.get("unreachable"):
+        return [NODE_UNREACHABLE.finding(error_of(result))]
+    if "findings" in result:
+        return [Finding.from_json(one) for one in result["findings"]]
+    return list(findings_of(name, _without_findings(result), now.timestamp()))
+
+
+def _without_findings(result: Mapping[str, Any]) -> RunResult:
+    """Read a result of a run that has failed or written, or of an earlier release. It has no findings."""
+    fields = result.get("differences") or {}
+    synced = datetime.fromisoformat(fields["last_sync"]).timestamp() if "last_sync" in fields else None
+    kinds = {key: Names(kind["names"], kind["count"]) for key, kind in fields.items() if isinstance(kind, dict)}
+    return RunResult(PlanSummary(bool(result.get("changed"))), traffic=result.get("traffic"), error=error_of(result),
+                     differences=Differences(kinds, fields.get("cause", ""), synced, fields.get("proxy", "")),
+                     not_compared=result.get("not_compared") or "", warnings=result.get("warnings") or ())
+
+
+def _module_result(name: str, result: Mapping[str, Any], now: datetime) -> ModuleResult:
+    layout = (result.get("detected") or {}).get("layout") or {}
+    diff = [DiffEntry.from_json(*pair) for pair in zip_longest(result.get("diff") or (), result.get(DIFF_INDEX) or ())]
+    return ModuleResult(
+        name=name, changed=bool(result.get("changed")), plan_sha256=str(result.get("plan_sha256") or ""),
+        counts=result.get("plan") or {}, diff=diff, warnings=result.get("warnings") or [],
+        configuration_changed=bool(result.get("remembered")),
+        error=error_of(result), findings=_findings(name, result, now), is_unreachable=bool(result.get("unreachable")),
+        version=str(layout.get("value") or "") if layout.get("source") != "default" else "",
+        traffic=result.get("traffic"), review=result.get("review") or {},
+        option_changes=result.get("option_changes") or (), summary=result.get(SUMMARY) or {},
+        is_compared=not result.get("not_compared"), is_node=result.get("is_node") is not False)
+
+
+def sort_groups(groups: Iterable[Group]) -> list[Group]:
+    """Return the groups in the order of a report."""
+    def rank(group: Group) -> tuple[object, ...]:
+        options = {change["name"] for module in group.modules for change in module.option_changes}
+        keeps_mode = options.isdisjoint(("mode", "dataplane"))
+        return group.are_nodes, not group.changed, keeps_mode, not options, -len(group.hosts), group.hosts[0]
+
+    return sorted(groups, key=rank)
+
+
+def exact_changes(module: ModuleResult) -> list[Any]:
+    """Return what must be equal for two hosts to have the same changes."""
+    return [module.plan_sha256, module.configuration_changed, module.diff, *traffic_key(module.traffic)]
+
+
+def traffic_key(traffic: Mapping[str, Any] | None) -> list[Any]:
+    """Return what must be equal for one host's effects to stand for those of another."""
+    traffic = traffic or {}
+    losses = {subject_of(change) for change in traffic.get("changes") or () if change.get("loss")}
+    return [sorted(traffic.get("effects") or ()), traffic.get("complete", True), sorted(losses)]
+
+
+def group_key(modules: Sequence[ModuleResult], changes_of: Callable[[ModuleResult], Any] = exact_changes) -> str:
+    """Return a key that is equal for hosts with the same changes. Warnings can differ."""
+    parts = [[module.name, module.changed, module.option_changes, module.is_node, changes_of(module)]
+             for module in modules]
+    return hashlib.sha256(json.dumps(parts, sort_keys=True).encode()).hexdigest()

@@ -1,0 +1,72 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Prints a report at the end of the output, or at once."""
+
+from __future__ import annotations
+
+import os
+import sys
+from collections.abc import Container
+from contextlib import suppress
+
+from ansible import constants as C
+from ansible.utils.color import stringc
+from ansible.utils.display import Display
+
+from ....module_utils.messages import printable
+
+#: The key of a task's result under which ``playbooks/callback_plugins/nodenet_report.py`` finds the report.
+REPORT = "_nodenet_report"
+#: Whether that plugin has been loaded. It is loaded before Ansible forks the processes that run the tasks.
+printed_at_end = False
+#: The stdout callbacks that print text for people. The output of any other may be parsed, such as JSON.
+_TEXT_CALLBACKS = {"default", "minimal", "oneline", "awx_display", "debug", "yaml", "dense", "unixy", "selective",
+                   "skippy", "counter_enabled", "default_without_diff", "diy", "tasks_only", "timestamp"}
+_STDOUT, _STDERR = 1, 2
+
+
+def show(text: str) -> None:
+    """Print text for people: to standard output, or to standard error if the stdout callback has another format."""
+    Display().display(text, stderr=_shows_on_stderr())
+
+
+def show_beside_pipe(lines: list[str]) -> None:
+    """Write lines to the terminal, or else to standard error, unless ``show`` prints there.
+
+    Ctrl-C also ends ``tee``. A write to its pipe may still succeed, so no error tells that the text is lost.
+    """
+    shown = _STDERR if _shows_on_stderr() else _STDOUT
+    if not lines or os.isatty(shown):
+        return
+    data = "\n".join(["", *lines, ""]).encode(errors="replace")
+    with suppress(OSError), open(os.open("/dev/tty", os.O_WRONLY | os.O_NOCTTY), "wb") as terminal:
+        terminal.write(data)
+        return
+    with suppress(OSError):
+        if not os.path.sameopenfile(shown, _STDERR):
+            os.write(_STDERR, data)
+
+
+def _shows_on_stderr() -> bool:
+    return C.DEFAULT_STDOUT_CALLBACK.rpartition(".")[2] not in _TEXT_CALLBACKS
+
+
+def flush() -> None:
+    """Write what the main process has printed. In a pipe or file, it otherwise appears only with the next task."""
+    # Ansible holds this lock while it forks, so no task inherits a stream that another thread has locked.
+    with Display()._lock, suppress(OSError):
+        sys.stdout.flush()
+
+
+def print_report(lines: list[str], red: Container[str] = ()) -> dict[str, str]:
+    """Print the lines, unless the callback plugin does it at the end. Return what it needs for the task's result.
+
+    ``red``: the lines that get the colour of errors, if Ansible uses colours.
+    """
+    text = "".join(f"{stringc(printable(line), C.COLOR_ERROR) if line in red else printable(line)}\n" for line in lines)
+    if printed_at_end:
+        return {REPORT: text}
+    # Ansible would quote and wrap the lines if it printed them as part of the result.
+    show(f"\n{text}")
+    return {}

@@ -1,0 +1,97 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Records module results on the controller, for reports about many hosts."""
+
+from __future__ import annotations
+
+import json
+import os
+from collections.abc import Mapping
+from contextlib import suppress
+from pathlib import Path
+from typing import Any
+
+import ansible.constants as C
+from ansible.errors import AnsibleActionFail
+
+from ....module_utils.finding import ERROR, NOTE, Code
+from ....module_utils.netfilter.diff_entry import DIFF_INDEX
+from ....module_utils.reconcile.result import SUMMARY
+from ..files import write_private
+
+#: The first word of the message about a failed connection.
+UNREACHABLE = "unreachable"
+#: The command that returns what a plan needs of a node besides its modules' results, and the name of that result.
+OUTLOOK = "outlook"
+#: The value of ``fail_on`` that concerns plans.
+CHANGES = "changes"
+
+#: How many lines of a program's error message are shown.
+_MAX_ERROR_LINES = 3
+NODE_UNREACHABLE = Code("unreachable", ERROR, "Ansible cannot connect",
+                        "Check the address of the node, SSH and the user")
+NO_RESULT = Code("no-result", ERROR, "no task or slice has a result for the node",
+                 "Audit this node. If it belongs to a slice, check why that job has no result")
+SUSPICIOUS_INPUT = Code(
+    "suspicious-input", NOTE, "plan and apply would refuse this input: it is empty, has lost many Services, or has "
+    "networks that overlap", "Check the source of the cluster before you plan or apply")
+
+
+def results_folder(path: str) -> Path:
+    """Return the directory of the results. A relative path is below Ansible's temporary directory of this run."""
+    return Path(C.DEFAULT_LOCAL_TMP, os.path.expanduser(path))
+
+
+class Recorder:
+    """Writes the result of one task to ``<folder>/<host>/<module>.json``.
+
+    The constructor deletes the result of an earlier run, which would otherwise remain if this task fails.
+    """
+
+    def __init__(self, folder: str, host: str, module: str) -> None:
+        if host in ("", ".", "..") or "/" in host or "\0" in host:
+            raise AnsibleActionFail(f"nodenet_results_dir: the host name {host!r} cannot be used as a directory name")
+        self._folder = os.path.join(results_folder(folder), host)
+        self._path = os.path.join(self._folder, module + ".json")
+        # The result of an audit stands for those of all modules, and an outlook depends on them.
+        for name in (module, "node_audit", OUTLOOK):
+            with suppress(FileNotFoundError):
+                os.unlink(os.path.join(self._folder, name + ".json"))
+
+    def write(self, result: dict[str, Any]) -> None:
+        """Write the result without the task's arguments and Ansible's internal values."""
+        content = {key: value for key, value in result.items()
+                   if key != "invocation" and not key.startswith("_ansible_")}
+        if "warnings" in content:
+            content["warnings"] = [_warning_text(warning) for warning in content["warnings"]]
+        os.makedirs(self._folder, mode=0o700, exist_ok=True)
+        write_private(self._path, json.dumps(content, default=str).encode())
+
+
+def without_index(result: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the result of a module or of an audit without what only reports need."""
+    public = {key: value for key, value in result.items() if key not in (DIFF_INDEX, SUMMARY)}
+    if "modules" in public:
+        public["modules"] = {name: without_index(fields) for name, fields in public["modules"].items()}
+    return public
+
+
+def error_of(result: Mapping[str, Any]) -> str:
+    """Return the error message of a module's result in one line; empty if the module succeeded.
+
+    If a module could not start, Ansible's message is general, and the node's own message is in ``module_stderr``.
+    """
+    if not result.get("failed"):
+        return ""
+    message = " ".join(str(result.get("msg") or "failed").split())
+    output = str(result.get("module_stderr") or result.get("module_stdout") or "")
+    lines = [line.strip() for line in output.splitlines() if line.strip()]
+    # The message of an exception is the last line of its traceback.
+    useful = lines[-1:] if any(line.startswith("Traceback") for line in lines) else lines[:_MAX_ERROR_LINES]
+    return " ".join([message, *useful])
+
+
+def _warning_text(warning: Any) -> str:
+    """Return the text of a warning, which is an object since ansible-core 2.19."""
+    return str(getattr(getattr(warning, "event", None), "msg", warning))

@@ -1,0 +1,187 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What changed rules mean for connections: reads the field ``traffic`` of module results, and describes it."""
+
+from __future__ import annotations
+
+from collections import Counter
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any, NamedTuple
+
+from ....module_utils.trace.compare.traffic import subject_of, unfinished_of
+
+#: Number of services that a line of a table names.
+_MAX_NAMES = 6
+#: The effects that count as losses where a result does not say which changes are.
+LOSS_EFFECTS = frozenset({"dropped", "rejected", "untranslated", "unmasqueraded"})
+
+
+class Outcome(NamedTuple):
+    """What happens to a share of the new connections."""
+
+    #: ``delivered``, ``untranslated``, ``dropped``, ``rejected`` or ``unknown``.
+    result: str
+    #: Address and port that receives delivered connections.
+    endpoint: str
+    percent: float
+    #: Whether the source address is replaced.
+    masqueraded: bool
+    #: The chains that a packet passes.
+    chains: tuple[str, ...]
+    #: Why the result is unknown.
+    reason: str
+    #: The name of the pod that is the endpoint, if it is known.
+    pod: str = ""
+    #: What connections that keep their destination are called, such as ``forwarded``; empty for the usual term.
+    label: str = ""
+    #: The clients whose source address is replaced, if that of others is not.
+    masqueraded_from: str = ""
+    #: The new source address, unless masquerading chooses it.
+    source: str = ""
+    #: Whether clients keep their endpoint.
+    has_affinity: bool = False
+
+
+class Change(NamedTuple):
+    """Connections from one source to one destination that are treated differently."""
+
+    #: The service port, such as ``default/web:http``; empty if the rules name none.
+    service: str
+    protocol: str
+    destination: str
+    source: str
+    #: Keys of :attr:`View.effects`.
+    effects: tuple[str, ...]
+    before: tuple[Outcome, ...]
+    after: tuple[Outcome, ...]
+    #: The change in one line.
+    text: str
+    #: What the change is listed under: the service port, a text such as ``floating IP 192.0.2.7``, or the destination.
+    subject: str
+    #: Whether connections fail that could work before.
+    is_loss: bool = False
+    #: Whether the destination is what no Service has of a range for Services.
+    is_unused: bool = False
+    #: The changed floating IPs, pools and blocked ranges that the connections come from or go to.
+    entries: tuple[str, ...] = ()
+    #: New source addresses that the node does not have.
+    foreign_sources: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True)
+class Traffic:
+    """All changes for connections on a host. ``changes`` may have only the first ones."""
+
+    count: int
+    #: Number of changes by effect.
+    effects: Mapping[str, int]
+    changes: Sequence[Change]
+    #: Says that there may be more changes, and why; empty if all connections were compared.
+    unfinished: str = ""
+
+
+class View(NamedTuple):
+    """How a report describes effects, the most harmful first."""
+
+    effects: Mapping[str, str]
+    #: Effects that the table in the terminal shows.
+    harmful: Sequence[str]
+    #: What the state before and after the change is called.
+    before: str
+    after: str
+    #: What is said about rules and paths that are only in the state after or before the change.
+    added: str
+    removed: str
+    #: What is said if no connection is concerned.
+    unchanged: str
+    #: Whether only losses are red. Otherwise, all harmful effects and failing connections are.
+    marks_only_losses: bool = False
+
+    def may_be_red(self, change: Change) -> bool:
+        """Return whether a page marks the failures in a change."""
+        return change.is_loss or not self.marks_only_losses
+
+    def harm(self, change: Change) -> int:
+        """Return a sort key: the smaller, the more harmful is the change."""
+        order = list(self.effects)
+        rank = min((order.index(effect) for effect in change.effects if effect in order), default=len(order))
+        return rank if self.may_be_red(change) else rank + len(order) + 1
+
+
+#: A plan will have these effects.
+PLAN = View(
+    effects={"dropped": "dropped", "rejected": "rejected", "untranslated": "no longer translated",
+             "unmasqueraded": "no longer masqueraded", "unblocked": "no longer blocked",
+             "unknown": "cannot be predicted", "endpoints": "other endpoints", "masqueraded": "masqueraded",
+             "affinity": "other affinity", "delivered": "delivered", "refused": "refused in another way"},
+    harmful=("dropped", "rejected", "untranslated", "unmasqueraded", "unblocked"),
+    before="before", after="after", added="added", removed="removed", unchanged="No change for traffic",
+    marks_only_losses=True)
+#: An audit compares with the desired state. Connections that would be delivered after a repair do not work now.
+AUDIT = View(
+    effects={"delivered": "not delivered", "masqueraded": "not masqueraded", "endpoints": "wrong endpoints",
+             "unknown": "cannot be predicted", "dropped": "not dropped", "rejected": "not rejected",
+             "untranslated": "translated by mistake", "unmasqueraded": "masqueraded by mistake",
+             "unblocked": "blocked by mistake", "affinity": "wrong affinity", "refused": "refused in another way"},
+    harmful=("delivered", "masqueraded"), before="current", after="desired", added="missing", removed="wrong",
+    unchanged="No effect on traffic")
+
+
+def read_traffic(field: Mapping[str, Any]) -> Traffic:
+    """Convert the field ``traffic`` of a module's result."""
+    changes = list(map(_read_change, field.get("changes") or ()))
+    return Traffic(int(field.get("count") or 0), dict(field.get("effects") or {}), changes, unfinished_of(field))
+
+
+def _read_change(change: Mapping[str, Any]) -> Change:
+    effects = tuple(change.get("effects") or ())
+    service, protocol, text = (str(change.get(key) or "") for key in ("service", "protocol", "text"))
+    destination, source = (str(change.get(key) or "any") for key in ("destination", "source"))
+    before, after = (tuple(map(_read_outcome, change.get(key) or ())) for key in ("before", "after"))
+    return Change(service, protocol, destination, source, effects, before, after, text, subject_of(change),
+                  is_loss=bool(change.get("loss", not LOSS_EFFECTS.isdisjoint(effects))),
+                  is_unused=bool(change.get("unused")), entries=tuple(change.get("entries", ())),
+                  foreign_sources=tuple(change.get("foreign_sources", ())))
+
+
+def _read_outcome(entry: Mapping[str, Any]) -> Outcome:
+    texts: dict[str, Any] = {key: str(entry.get(key) or "")
+                             for key in ("endpoint", "reason", "pod", "label", "masqueraded_from", "source")}
+    return Outcome(result=str(entry.get("result") or "unknown"), percent=float(entry.get("percent") or 0),
+                   masqueraded=bool(entry.get("masqueraded")), chains=tuple(map(str, entry.get("chains") or ())),
+                   has_affinity=bool(entry.get("affinity")), **texts)
+
+
+def add_traffic(parts: Sequence[Traffic], view: View) -> Traffic:
+    """Return the changes of several modules as one, the most harmful first."""
+    effects: Counter[str] = Counter()
+    for part in parts:
+        effects.update(part.effects)
+    changes = sorted((change for part in parts for change in part.changes), key=view.harm)
+    return Traffic(sum(part.count for part in parts), effects, changes,
+                   "; ".join(dict.fromkeys(part.unfinished for part in parts if part.unfinished)))
+
+
+def describe_effects(traffic: Traffic, view: View) -> str:
+    """Return the number of changes by effect, such as ``1 dropped, 2 other endpoints``."""
+    counts = [f"{traffic.effects[effect]} {label}" for effect, label in view.effects.items()
+              if traffic.effects.get(effect)]
+    return ", ".join([*counts, *filter(None, [traffic.unfinished])]) or view.unchanged
+
+
+def harmful_lines(traffic: Traffic, view: View) -> Iterator[str]:
+    """Yield each harmful effect with the services that it concerns, such as ``dropped: default/web:http``.
+
+    An unfinished comparison gets a line, too, because it may have missed such effects.
+    """
+    for effect in view.harmful:
+        count = traffic.effects.get(effect, 0)
+        found = [change.subject for change in traffic.changes if effect in change.effects]
+        names = list(dict.fromkeys(found))
+        if count:
+            more = ["…"] if count > len(found) or len(names) > _MAX_NAMES else []
+            yield f"{view.effects[effect]}: {', '.join(names[:_MAX_NAMES] + more)}"
+    if traffic.unfinished:
+        yield traffic.unfinished

@@ -1,0 +1,361 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Converts variables to the options of modules, for roles, playbooks and audits.
+
+The variables of the roles follow from the options of the modules. A task of the collection asks for them with variables
+of its own:
+
+- ``nodenet_role_options: true``: each option has a variable of the role ``kube_nat`` or ``calico_nat``.
+- ``nodenet_node_options: true``: the variables of the role ``node`` apply, too.
+- ``nodenet_task_options: {OPTION: VARIABLE}``: these variables give these options, if they are set.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Mapping
+from typing import Any, NamedTuple
+
+from ansible.errors import AnsibleActionFail, AnsibleError, AnsibleUndefinedVariable
+from ansible.module_utils.parsing.convert_bool import boolean
+from ansible.utils.display import Display
+
+from ...module_utils.agent.last_applied import MODULE_ORDER
+from ...module_utils.commands.arguments import ARGUMENTS
+from ...module_utils.kube_proxy.objects.cluster import ZONE_LABEL
+from ...module_utils.messages import short_repr
+from ...module_utils.state_dir import DEFAULT_PATH
+from .entry_lists import join_entries, parts_of
+from .kubespray import kubespray_options
+from .option_variables import name_inputs, replacing_options
+from .site import is_our_playbook, site_paths
+from .templating import HAS_TRUST, evaluate, is_defined
+
+KUBE_PROXY = "kube_nat_chains"
+CALICO_MODULES = tuple(name for name in MODULE_ORDER if name != KUBE_PROXY)
+#: The variables of the role ``node`` by option.
+NODE_VARIABLES = {
+    "node_name": "node_name", "node_labels": "node_labels", "node_addresses": "node_addresses",
+    "expect_plan": "node_expect_plans",
+    **{option: f"node_{option}" for option in ("cluster", "state", "state_dir", "families", "backend", "lock_timeout",
+                                               "takeover", "verify", "diff_limit", "refuse", "remember", "guard")}}
+#: The result of ``node_agent`` that names the modules with a last-applied configuration.
+STORED_BEFORE = "node_stored_before"
+#: The key of a playbook's snapshot that has the files of ``node_cluster``, if they are its source.
+OF_NODE_CLUSTER = "of_node_cluster"
+#: Options that all modules of Calico have. They share one variable.
+_CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for name in CALICO_MODULES))
+#: Options without a variable. The variables of a node list all its entries, or an audit could not find surplus ones.
+_INTERNAL = ("cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive")
+#: Options that only concern runs that write.
+_OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
+#: Options for which an empty value is no value.
+_NOT_EMPTY = ("cluster", "families", "node_name", "node_addresses", "allowed_external_ips", "saves", "addresses",
+              "guard")
+#: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.
+_SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
+                     "select": "nodenet_select"}
+#: The variables for its other options.
+_SNAPSHOT_VARIABLES = {"floating_ips": "calico_nat_floating_ip_enabled", "allow_empty": "nodenet_allow_empty",
+                       "max_service_loss_percent": "nodenet_max_service_loss_percent", "overlaps": "nodenet_overlaps",
+                       "service_cidrs": "nodenet_service_cidrs", "node_networks": "nodenet_node_networks"}
+#: The lists and dictionaries to which the playbooks apply the filter ``default``.
+_NESTED = (*_SOURCE_VARIABLES.values(), "nodenet_refuse", "nodenet_ignore", "nodenet_fail_on", "nodenet_reports",
+           "nodenet_serial", "nodenet_hosts", "follow_conntrack_timeouts", "nodenet_proposed",
+           "nodenet_proposed_deletions")
+
+
+def as_switch(name: str, value: Any) -> bool:
+    """Return the value of the variable ``name`` as a boolean. Raises ``ValueError``."""
+    try:
+        return bool(boolean(value))
+    except TypeError:
+        raise ValueError(f"{name}: {short_repr(value)} is neither true nor false") from None
+
+
+class Variables:
+    """The variables of one task on one host."""
+
+    def __init__(self, values: Mapping[str, Any], templar: Any, extra: Collection[str] = ()) -> None:
+        #: The variables as Ansible has passed them, with templates.
+        self.raw = values
+        #: The names of the extra variables.
+        self.extra = extra
+        self._templar = templar
+
+    @classmethod
+    def of_task(cls, action: Any, task_vars: Mapping[str, Any] | None) -> Variables:
+        """Return the variables of the task that an action plugin runs."""
+        return cls(task_vars or {}, action._templar, action._task.get_variable_manager().extra_vars)
+
+    def get(self, name: str) -> Any:
+        """Return the value of a variable; None if it is not set. Raises ``AnsibleError`` for an invalid template."""
+        return evaluate(self._templar, self.raw[name]) if name in self.raw else None
+
+    def with_values(self, values: Mapping[str, Any]) -> Variables:
+        """Return these variables with further ones, which their templates see, too."""
+        return self.of_values({**self.raw, **values})
+
+    def of_values(self, values: dict[str, Any]) -> Variables:
+        """Return other variables in the same task, such as those of another host."""
+        return Variables(values, self._templar.copy_with_new_env(available_variables=values), self.extra)
+
+    def is_on(self, name: str, default: bool = False) -> bool:
+        """Return the value of a switch. Raises ``ValueError`` if it is no boolean."""
+        value = self.get(name)
+        return default if value is None else as_switch(name, value)
+
+    def is_defined(self, name: str) -> bool:
+        """Return the result of Jinja's test, which is also false if the value is an undefined variable."""
+        return name in self.raw and is_defined(self._templar, name, self.raw[name])
+
+    def check_nested(self) -> None:
+        """Raise ``AnsibleActionFail`` if a list or dictionary for the playbooks has an undefined value.
+
+        ansible-core 2.18 would use the default of the whole variable, and so for example read another cluster.
+        """
+        for name in () if HAS_TRUST else _NESTED:
+            if self.is_defined(name):
+                _read(self, name, is_optional=False)
+
+
+class Options(NamedTuple):
+    """The options of one run of a module."""
+
+    values: dict[str, Any]
+    #: The variable that gave each option, or that the user would set for it. Also ``EntryList.places``.
+    variables: dict[str, str]
+
+    def name_variables(self, message: str) -> str:
+        """Return a message of the module with the names of variables instead of those of options."""
+        return replacing_options(self.variables)(name_inputs(message, self.variables, self.values))
+
+
+class _Given(NamedTuple):
+    """The value of one option."""
+
+    variable: str
+    value: Any
+    #: See ``EntryList``.
+    places: Mapping[str, str] = {}
+
+
+def task_options(module: str, arguments: Mapping[str, Any], variables: Variables) -> Options:
+    """Return the options of a task. Its ``arguments``, such as ``module_defaults``, apply where no variable does."""
+    if variables.get("nodenet_role_options"):
+        return _options_in_role(module, arguments, variables)
+    given = _named_options(variables)
+    options = Options({**arguments, **given.values}, given.variables)
+    if module in (*ARGUMENTS, "nftables_readiness"):
+        options.values.update(kubespray_options(options.values, variables.get))
+    return options
+
+
+def is_switched_on(module: str, variables: Variables) -> bool:
+    """Return whether a task runs its module. Only the roles have switches. Raises ``ValueError``."""
+    if not variables.get("nodenet_role_options"):
+        return True
+    # Saved files do not contain the node's addresses.
+    if module == "calico_host_ips" and variables.get("calico_nat_saves") and not _option_value(
+            ["calico_nat_host_ips_addresses"], variables, is_optional=True).value:
+        return False
+    if variables.get("nodenet_node_options"):
+        return module in audited_modules(variables, has_calico=False)
+    return module == KUBE_PROXY or variables.is_on(prefix_of(module), True)
+
+
+def unstored_modules(variables: Variables) -> list[str]:
+    """Return the modules of the role ``node`` whose configuration the user does not want to keep on the node."""
+    def is_stored(module: str) -> bool:
+        names = [*_role_names(module, "remember"), "node_remember"]
+        name, value = _first_set(names, variables, is_optional=False)
+        return value is not None and as_switch(name, value)
+
+    return [module for module in audited_modules(variables, has_calico=False) if not is_stored(module)]
+
+
+def _options_in_role(module: str, arguments: Mapping[str, Any], variables: Variables) -> Options:
+    is_node = bool(variables.get("nodenet_node_options"))
+    # A configuration that an earlier run has stored would undo this run, so the module must update it.
+    was_stored = is_node and module in (variables.raw.get(STORED_BEFORE) or {}).get("stored", ())
+    if was_stored:
+        variables = variables.with_values({"fleet_updates_stored": True})
+    given = _role_options(module, variables, is_node)
+    options = Options({**arguments, **given.values}, given.variables)
+    options.values.pop("exclusive", None)
+    if variables.get("fleet_removes"):
+        options.values["remember"] = was_stored
+    if is_node:
+        _warn_about_state_dirs(module, variables)
+    if is_node and module in CALICO_MODULES and (mode := _proxy_mode(variables)):
+        options.values["kube_proxy_mode"] = mode
+    options.values.update(kubespray_options(options.values, variables.get))
+    return options
+
+
+def snapshot_options(arguments: Mapping[str, Any], variables: Variables) -> Options:
+    """Return the options of ``cluster_snapshot`` in a playbook: ``arguments``, and what the user's variables say."""
+    given = _with_a_value({option: _read(variables, name, is_optional=True)
+                           for option, name in _SNAPSHOT_VARIABLES.items()})
+    return Options({**arguments, **given}, {**_SOURCE_VARIABLES, **_SNAPSHOT_VARIABLES})
+
+
+def audit_options(module: str, variables: Variables) -> Options:
+    """Return the options that the role ``node`` would pass to a module, without those that only concern writing."""
+    options = _role_options(module, variables, is_node=True, without=_OF_WRITING)
+    return Options(_with_a_value({**options.values, **kubespray_options(options.values, variables.get)}),
+                   options.variables)
+
+
+def audited_modules(variables: Variables, has_calico: bool) -> list[str]:
+    """Return the modules that are switched on. Raises ``ValueError``."""
+    modules = [KUBE_PROXY] if variables.is_on("node_kube_nat", True) else []
+    if variables.is_on("node_calico_nat", has_calico):
+        modules += [name for name in CALICO_MODULES if variables.is_on(prefix_of(name), True)]
+    return modules
+
+
+def cluster_paths(value: Any, variables: Variables) -> Any:
+    """Return the value of a variable such as ``node_cluster`` with the paths that it has in the user's playbooks."""
+    folder = variables.raw.get("playbook_dir")
+    return site_paths(value, str(folder)) if is_our_playbook(folder) else value
+
+
+def prefix_of(module: str) -> str:
+    """Return what the variables of a module begin with."""
+    return "kube_nat" if module == KUBE_PROXY else f"calico_nat_{module.removeprefix('calico_')}"
+
+
+def role_variables(module: str) -> dict[str, list[str]]:
+    """Return the variables of each option in the module's own role, the most specific first."""
+    return {option: _role_names(module, option) for option in ARGUMENTS[module]["argument_spec"]
+            if option not in _INTERNAL}
+
+
+def _named_options(variables: Variables) -> Options:
+    names: Mapping[str, str] = variables.get("nodenet_task_options") or {}
+    values = {option: _read(variables, name, is_optional=True) for option, name in names.items()}
+    if "cluster" in values:
+        values["cluster"] = _cluster_files(names["cluster"], values["cluster"], variables)
+    return Options(_with_a_value(values), dict(names))
+
+
+def _role_names(module: str, option: str) -> list[str]:
+    own = f"{prefix_of(module)}_{option}"
+    if module == KUBE_PROXY or option not in _CALICO_OPTIONS:
+        return [own]
+    if option == "dataplane" and module in ("calico_masq", "floating_ip"):
+        return [own, "calico_nat_dataplane"]
+    return ["calico_nat_expect_plans" if option == "expect_plan" else f"calico_nat_{option}"]
+
+
+def _role_options(module: str, variables: Variables, is_node: bool, without: Collection[str] = ()) -> Options:
+    values: dict[str, Any] = {}
+    sources: dict[str, str] = {}
+    for option, names in role_variables(module).items():
+        if option in without:
+            continue
+        if is_node and option in NODE_VARIABLES:
+            # Modules, guard and node agent share one state directory.
+            names = [*(name for name in names if option != "state_dir" or name in variables.extra),
+                     NODE_VARIABLES[option]]
+        given = _option_value(names, variables, ARGUMENTS[module]["argument_spec"][option].get("default") is None)
+        if given.variable.endswith("_expect_plans"):
+            given = given._replace(value=_plan_of(module, given.variable, given.value))
+        values[option] = given.value
+        sources.update({option: given.variable, **given.places})
+    values = _with_a_value(values)
+    if _has_inline_data(module, values):
+        values.pop("cluster", None)
+    if "cluster" in values and not boolean(values.get("remote_src"), strict=False):
+        values["cluster"] = _cluster_files(sources["cluster"], values["cluster"], variables)
+    return Options(values, sources)
+
+
+def _has_inline_data(module: str, values: Mapping[str, Any]) -> bool:
+    """Return whether an option replaces the cluster file."""
+    return any(option in values for group in ARGUMENTS[module].get("mutually_exclusive", ()) if "cluster" in group
+               for option in group if option != "cluster")
+
+
+def _option_value(names: list[str], variables: Variables, is_optional: bool) -> _Given:
+    name, value = _first_set(names, variables, is_optional)
+    if name == "node_labels":
+        zone = _read(variables, "node_zone", is_optional=True)
+        return _Given("node_zone", {ZONE_LABEL: zone}) if zone else _Given(name, value or None)
+    # To ignore an undefined part would remove its entries from the node.
+    parts = {part: entries for part in parts_of(name, variables.raw)
+             if (entries := _read(variables, part, is_optional=False)) is not None}
+    if not parts:
+        return _Given(name, value)
+    lists = {name: value, **parts} if value else parts
+    try:
+        joined = join_entries(name, lists)
+    except ValueError as error:
+        raise AnsibleActionFail(str(error)) from None
+    return _Given(next(iter(lists)), joined.entries, joined.places)
+
+
+def _cluster_files(name: str, value: Any, variables: Variables) -> Any:
+    """Return the files for the option ``cluster``. A playbook that has read ``node_cluster`` uses its snapshot."""
+    snapshot = variables.raw.get("fleet_snapshot") or {}
+    if name == "node_cluster" and "fleet_source" in variables.raw and OF_NODE_CLUSTER in snapshot:
+        return [snapshot["path"]]
+    return cluster_paths(value, variables)
+
+
+def _first_set(names: Iterable[str], variables: Variables, is_optional: bool) -> tuple[str, Any]:
+    """Return the first variable that has a value, and the value; otherwise the last variable, and None."""
+    for name in names:
+        value = _read(variables, name, is_optional)
+        if value is not None:
+            break
+    return name, value
+
+
+def _read(variables: Variables, name: str, is_optional: bool) -> Any:
+    """Return the value of an option's variable. Raises ``AnsibleActionFail``.
+
+    ``is_optional``: the option has no default, so the value may be a variable that only some hosts have.
+    """
+    try:
+        return variables.get(name)
+    except AnsibleError as error:
+        if is_optional and isinstance(error, AnsibleUndefinedVariable) and not variables.is_defined(name):
+            Display().warning(f"{name} is ignored: {error.message}")
+            return None
+        raise AnsibleActionFail(f"{name}: {error.message}") from None
+
+
+def _plan_of(module: str, name: str, plans: Any) -> Any:
+    if plans and not isinstance(plans, Mapping):
+        raise AnsibleActionFail(f"{name}: {short_repr(plans)} is not a dictionary with a plan for each module")
+    return (plans or {}).get(module)
+
+
+def _with_a_value(values: Mapping[str, Any]) -> dict[str, Any]:
+    return {option: value for option, value in values.items()
+            if value is not None and (value or option not in _NOT_EMPTY)}
+
+
+def _proxy_mode(variables: Variables) -> str:
+    """Return the mode that the role ``node`` has just given kube-proxy's rules; empty if it does not manage them.
+
+    Calico's dataplane can follow that mode, and in check mode the node still shows the old one.
+    """
+    result = variables.raw.get("kube_nat_result")
+    if not result or any(result.get(key) for key in ("skipped", "failed", "not_compared")):
+        return ""
+    if (variables.get("kube_nat_state") or variables.get("node_state")) == "absent":
+        return "iptables"
+    mode = (result.get("detected") or {}).get("mode", {}).get("value") or variables.get("kube_nat_mode")
+    return "nftables" if mode == "nftables" else "iptables"
+
+
+def _warn_about_state_dirs(module: str, variables: Variables) -> None:
+    shared = variables.get("node_state_dir")
+    for name, harmless in ((role_variables(module)["state_dir"][0], shared), ("persistence_state_dir", DEFAULT_PATH)):
+        path = variables.get(name)
+        if path not in (None, shared, harmless) and name not in variables.extra:
+            Display().warning(f"{name}: {path} is ignored, because modules, guard and node agent must share one "
+                              "directory. Set node_state_dir instead")

@@ -1,0 +1,85 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What differs between the templates of ansible-core 2.18 and those of later versions.
+
+In 2.18, each text is a template unless it is marked as unsafe, ``omit`` is a placeholder text, and a list or dictionary
+is undefined as a whole if one of its values is.
+"""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Callable, Mapping
+from typing import Any, TypeVar, cast
+
+import ansible.errors
+import ansible.template
+
+_Value = TypeVar("_Value")
+#: Whether only texts that are marked as trusted are templates, as since ansible-core 2.19.
+HAS_TRUST = hasattr(ansible.template, "trust_as_template")
+
+if not HAS_TRUST:
+    from ansible.executor.task_executor import remove_omit
+    from ansible.utils.unsafe_proxy import wrap_var
+    from jinja2.nodes import Name
+
+
+def as_text(value: _Value) -> _Value:
+    """Return a value for a variable, whose texts Ansible never evaluates as templates."""
+    if not HAS_TRUST:
+        return cast(_Value, wrap_var(value))
+    return value
+
+
+def as_template(value: Any) -> Any:
+    """Return a value from a file of the collection, which Ansible evaluates if it is a text."""
+    return ansible.template.trust_as_template(value) if HAS_TRUST and isinstance(value, str) else value
+
+
+def as_literal(value: Any) -> Any:
+    """Return a value that a filter can return. With a timestamp of YAML in it, 2.18 would turn it all into one text."""
+    return value if HAS_TRUST else json.loads(json.dumps(value, default=str))
+
+
+def evaluate(templar: Any, value: Any) -> Any:
+    """Return the value of a variable without its omitted parts; None if it is omitted. Raises ``AnsibleError``."""
+    if not HAS_TRUST:
+        result, placeholder = templar.template(value), templar.available_variables.get("omit")
+        return remove_omit({"value": result}, placeholder).get("value") if placeholder else result
+    try:
+        return templar.template(value)
+    except ansible.errors.AnsibleValueOmittedError:
+        return None
+
+
+def typed_result(result_of: Callable[[str], Any], expression: str) -> Any:
+    """Return the result of an expression with its own type.
+
+    Outside of a list, 2.18 turns a number and none into texts, and the text ``True`` into a boolean.
+    """
+    if HAS_TRUST:
+        return result_of(expression)
+    results = result_of(f"[({expression})]")
+    # A list with a value that has no literal, such as a date, is one text.
+    return results[0] if isinstance(results, list) else result_of(expression)
+
+
+def is_defined(templar: Any, name: str, value: Any) -> bool:
+    """Return whether a variable is defined. A list or dictionary is, whatever it contains."""
+    if HAS_TRUST:
+        return bool(templar.evaluate_expression(ansible.template.trust_as_template(f"{name} is defined")))
+    return bool(templar.template(f"{{{{ {name} is defined }}}}")) or _has_undefined_part(templar, value)
+
+
+def _has_undefined_part(templar: Any, value: Any) -> bool:
+    """Return whether a value is a list or dictionary with an undefined part, or a template that uses one."""
+    try:
+        templar.template(value)
+    except ansible.errors.AnsibleUndefinedVariable:
+        if isinstance(value, (list, Mapping)):
+            return True
+        names = {node.name for node in templar.environment.parse(str(value)).find_all(Name)}
+        return any(_has_undefined_part(templar, templar.available_variables.get(name)) for name in names)
+    return False

@@ -1,0 +1,38 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""The checks across nodes, and the function that runs them."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+
+from ....module_utils.diagnosis.check import failure_of
+from ....module_utils.diagnosis.summary import Summary
+from ....module_utils.finding import Finding, merge_subjects
+from . import agents, egress, mtu, tunnel_ends
+from .check import AcrossCheck, Summaries
+
+CHECKS: tuple[AcrossCheck, ...] = (
+    tunnel_ends.CHECK,
+    mtu.CHECK,
+    egress.CHECK,
+    agents.CHECK,
+)
+
+
+def findings_across(by_host: Mapping[str, Summary]) -> dict[str, list[Finding]]:
+    """Return the findings of all checks, by the host that they belong to."""
+    summaries = Summaries(by_host)
+    findings: dict[str, list[Finding]] = {}
+    for check in CHECKS:
+        try:
+            for node, finding in check.run(summaries):
+                if node in summaries.hosts:
+                    findings.setdefault(summaries.hosts[node], []).append(finding)
+        except Exception as error:
+            # A defect of one check must not hide the outage that another one finds.
+            failure = failure_of(f"{check.subject} could not be compared between the nodes", error).finding()
+            for host in summaries.hosts.values():
+                findings.setdefault(host, []).append(failure)
+    return {host: list(merge_subjects(of_host).values()) for host, of_host in findings.items()}

@@ -1,0 +1,91 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides what real packets prove. ``verify`` and ``explain`` both ask here, so they agree."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from ....module_utils.probes.model import Attempt, AttemptOutcome, Expectation, Prediction, SizeOutcome, Sizes
+from .measurement import Measurement, Result
+from .observed import Loss, ObservedPath, Place
+
+#: By the kind of a place: what can lose a packet there without a trace in the node's rules and routes.
+SUSPECTS = {
+    Place.IN_NODE: "neighbour entries (ip neigh), the bridge (bridge link, bridge fdb, ebtables), queues and programs "
+    "on the links (tc -s qdisc, bpftool net), IPsec policies (ip xfrm policy), and the drops of conntrack -S. If the "
+    "packet came through a tunnel, also the sender's checksum offload (ethtool -k)",
+    Place.BETWEEN: "switches, routers, firewalls and source address checks between the nodes, also for the port of a "
+    "tunnel; the sender's neighbour entry (ip neigh); and the tunnel's checksum offload: ethtool -K DEVICE "
+    "tx-checksum-ip-generic off",
+    Place.IN_POD: "whether the pod listens on this port, and not only on 127.0.0.1; its own rules, such as those of a "
+    "sidecar; and its routes and neighbour entries",
+    Place.BEYOND: "the hosts and firewalls from there on, and whether they have a route back to the packet's source",
+    Place.UNSEEN: "whether the client has sent in that time, and from that address; its routes and firewalls; and "
+    "which host announces the destination by ARP or BGP"}
+#: What a single attempt proves, by its outcome. The other outcomes prove nothing.
+_RESULTS = {AttemptOutcome.ANSWERED: Result.WORKS, AttemptOutcome.REFUSED: Result.WORKS,
+            AttemptOutcome.SERVER_FAILURE: Result.ERRORS, AttemptOutcome.NO_REPLY: Result.PROBABLY_FAILS,
+            AttemptOutcome.REJECTED: Result.PROBABLY_FAILS}
+_EXCUSES = {Expectation.DENIED: Result.DENIED, Expectation.STOPPED: Result.STOPPED}
+
+
+def judge_connection(attempt: Attempt, sizes: Sequence[Sizes] = (), echoes: Sequence[Prediction | None] = (), *,
+                     needs_listener: bool = False, learnt_by_peer: int = 0) -> Measurement:
+    """Return what a real connection and its full-sized packets prove. The result has no peer.
+
+    ``sizes``: those of one or two trials. ``echoes``: what both nodes expect of the echo requests.
+    ``needs_listener``: the question is about the server and not only the path, so a reset is a failure.
+    ``learnt_by_peer``: the size that "packet too big" has taught the other end.
+    """
+    result = _RESULTS.get(attempt.outcome, Result.UNTESTED)
+    if needs_listener and attempt.outcome == AttemptOutcome.REFUSED:
+        result = Result.PROBABLY_FAILS
+    large, large_detail = _judge_sizes(sizes, attempt.tcp_bytes, echoes, learnt_by_peer)
+    return Measurement("", result, attempt.detail, source=attempt.connection.source,
+                       destination=attempt.connection.target, large=large, large_detail=large_detail)
+
+
+def loss_text(loss: Loss) -> str:
+    """Return the place of a loss with what else was seen there."""
+    return f"{loss.text}: {'; '.join(loss.signs)}" if loss.signs else loss.text
+
+
+def judge_loss(paths: Sequence[ObservedPath], prediction: Prediction | None) -> Result:
+    """Return the result for equal connections of which the first has failed.
+
+    ``prediction``: that of the node within which it was lost.
+    """
+    losses = [path.loss for path in paths if path.loss]
+    place = losses[0].place
+    if place in (Place.IN_POD, Place.BEYOND, Place.UNSEEN):
+        # What a pod does with its packets is not the fault of the network.
+        return Result.UNCLEAR
+    if place == Place.IN_NODE and (prediction is None or prediction.outcome != Expectation.PASSES):
+        return _EXCUSES.get(prediction.outcome, Result.UNCLEAR) if prediction else Result.UNCLEAR
+    # Any network loses a single packet now and then.
+    return Result.FAILS if sum(loss.nodes == losses[0].nodes for loss in losses) > 1 else Result.PROBABLY_FAILS
+
+
+def _judge_sizes(results: Sequence[Sizes], tcp_bytes: int, echoes: Sequence[Prediction | None],
+                 learnt_by_peer: int) -> tuple[Result, str]:
+    """Return the result for full-sized packets, and its reason."""
+    if not results:
+        return Result.UNTESTED, ""
+    sizes = results[-1]
+    if sizes.outcome == SizeOutcome.NO_ECHO:
+        return Result.UNTESTED, "echo requests get no reply"
+    if sizes.outcome == SizeOutcome.FITS:
+        return Result.WORKS, f"{sizes.largest} bytes pass"
+    if sizes.outcome == SizeOutcome.REDUCED:
+        return Result.WORKS, f"{sizes.largest} bytes pass, and path MTU discovery works for {sizes.mtu}"
+    detail = f"packets of {sizes.mtu} bytes vanish without an ICMP error, and those of {sizes.largest} pass"
+    is_tcp_small = 0 < tcp_bytes <= sizes.largest
+    # A pod offers smaller segments only to those addresses for which it has learnt an MTU.
+    if is_tcp_small and tcp_bytes != learnt_by_peer:
+        return Result.UNCLEAR, f"{detail}. TCP stays below that size"
+    if any(prediction.is_conditional for prediction in echoes if prediction):
+        return Result.UNCLEAR, f"{detail}. A rule of a node may drop large echo requests"
+    echoes_pass = all(prediction and prediction.outcome == Expectation.PASSES for prediction in echoes)
+    return Result.FAILS if len(results) == 2 and not is_tcp_small and echoes_pass else Result.PROBABLY_FAILS, detail

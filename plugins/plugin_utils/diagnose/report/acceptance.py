@@ -1,0 +1,80 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""What the user accepts: findings to ignore, and the verdicts that fail an audit."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from fnmatch import fnmatchcase
+from typing import Any
+
+from ....module_utils.finding import BROKEN, DIFFERS, ERROR, FAILED, NOT_COMPARED, VERDICTS, Finding, cause_key
+from ....module_utils.kube_proxy.checks import nearest_names
+from ....module_utils.messages import short_repr
+from ....module_utils.reconcile.drift import NOTHING_COMPARED
+from ...common.report.groups import ReportError
+from ...common.report.host_ranges import compact_hosts
+from ...common.report.results import CHANGES, SUSPICIOUS_INPUT
+from ..all_codes import audit_codes
+from .audit import Audit
+
+
+def without_ignored(audit: Audit, entries: Sequence[Any]) -> tuple[Audit, int]:
+    """Return the audit without the findings and subjects that the entries name, and how many findings had such.
+
+    Raises ``ReportError`` for an invalid entry.
+    """
+    patterns: dict[str, list[str]] = {}
+    for index, entry in enumerate(entries):
+        code, subject = _read(entry, f"ignore[{index}] (nodenet_ignore)")
+        patterns.setdefault(code, []).append(subject)
+    kept = {one: _remaining(one, patterns.get(one.code, ()))
+            for found in audit.hosts.values() for one in found.findings}
+    hosts = {host: found._replace(findings=tuple(filter(None, map(kept.get, found.findings))))
+             for host, found in audit.hosts.items()}
+    return audit._replace(hosts=hosts), len({cause_key(one) for one in kept if kept[one] != one})
+
+
+def _read(entry: Any, name: str) -> tuple[str, str]:
+    fields = entry if isinstance(entry, dict) else {"code": entry}
+    code, subject = fields.get("code"), fields.get("subject", "*")
+    if fields.keys() - {"code", "subject"} or not isinstance(subject, str):
+        raise ReportError(f"{name}: {short_repr(entry)} must be a code, or have the texts code and subject")
+    if not isinstance(code, str) or code not in audit_codes():
+        raise ReportError(f"{name}: there is no code {nearest_names(str(code), audit_codes())}")
+    if audit_codes()[code].severity == ERROR:
+        raise ReportError(f"{name}: with {short_repr(code)}, a node is not checked, so it cannot be ok. Remove failed "
+                          "from nodenet_fail_on instead")
+    return code, subject
+
+
+def _remaining(found: Finding, patterns: Sequence[str]) -> Finding | None:
+    names = tuple(name for name in found.subject if not any(
+        fnmatchcase(text, pattern) for pattern in patterns for text in (name, name.partition(":")[0])))
+    total = found.total - len(found.subject) + len(names)
+    return None if "*" in patterns or (found.subject and not total) else found._replace(subject=names, total=total)
+
+
+def audit_fails_on(fail_on: Collection[str], audit: Audit) -> set[str]:
+    """Return the verdicts that fail an audit.
+
+    A list that only concerns plans must not make every audit pass. If a suspicious input let the audit check no node,
+    that counts as failed.
+    """
+    verdicts = {BROKEN, DIFFERS, FAILED} if set(fail_on) == {CHANGES} else set(fail_on) - {CHANGES}
+    codes = [{finding.code for finding in verdict.findings} for verdict in audit.hosts.values()]
+    if FAILED in verdicts and all(NOTHING_COMPARED.name in host for host in codes) and any(
+            SUSPICIOUS_INPUT.name in host for host in codes):
+        verdicts.add(NOT_COMPARED)
+    return verdicts
+
+
+def failure_message(audit: Audit, fail_on: Collection[str]) -> str:
+    """Return why the audit fails; empty if no host has a finding that gives one of these verdicts."""
+    hosts = {verdict: compact_hosts(audit.hosts_with(severity)) for severity, verdict in VERDICTS.items()}
+    if not any(hosts[verdict] for verdict in fail_on):
+        return ""
+    parts = {"Broken": hosts[BROKEN], "Not compared": hosts[NOT_COMPARED] if NOT_COMPARED in fail_on else "",
+             "Drift on": hosts[DIFFERS] or "no node", "Could not be checked": hosts[FAILED] or "no node"}
+    return ". ".join(f"{label}: {names}" for label, names in parts.items() if names)

@@ -1,0 +1,108 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Writes the files of an audit from the recorded results, and prints its table."""
+
+from __future__ import annotations
+
+import json
+import os
+import time
+from collections.abc import Mapping
+from datetime import datetime, timezone
+from pathlib import Path
+from typing import Any
+
+from ansible.utils.display import Display
+
+from ....module_utils.finding import BROKEN, UNKNOWN
+from ....module_utils.reconcile.drift import format_age
+from ....module_utils.stored.formats import AUDIT_REPORT
+from ...common.cluster.sources import find_files
+from ...common.files import write_private
+from ...common.report.earlier_files import READINESS_REPORT, VERIFY_REPORT
+from ...common.report.groups import read_groups
+from ...common.report.host_ranges import compact_hosts
+from ...common.report.output import print_report
+from ...common.report.pending import FINISHED
+from ...common.report.results import results_folder
+from ...common.report.write import about_report, page_line, write_junit, write_page
+from ..connect.findings import with_measurements
+from ..connect.store import SurveyFiles
+from ..connect.survey import not_measured
+from .acceptance import audit_fails_on, failure_message, without_ignored
+from .audit import Audit, format_audit, read_audit
+from .audit_file import audit_data, merge_audits, slice_stats
+from .audit_markdown import format_audit_markdown
+from .cases import audit_cases, readiness_cases
+from .cluster_findings import with_cluster_findings
+from .page import audit_page
+from .readiness import Readiness, format_readiness, read_readiness
+
+display = Display()
+
+
+def report_audit(arguments: Mapping[str, Any], dest: Path | None, is_interrupted: bool = False) -> dict[str, Any]:
+    """Write and print the report of an audit, a merge or ``nftables_readiness``. Return the result of ``plan_report``.
+
+    ``arguments``: its options. ``is_interrupted``: the real connections that the report should have were not finished.
+    """
+    results = results_folder(arguments["results_dir"] or "")
+    hosts, errors, snapshot = arguments["hosts"], arguments["errors"], arguments["snapshot"]
+    if arguments["merge"] is not None:
+        audit, about = merge_audits(arguments["merge"], hosts)
+        return _report_audit(audit, arguments, {**about_report({}), **about}, dest)
+    if arguments["readiness"]:
+        return _report_readiness(read_readiness(results, hosts, errors), about_report(snapshot), dest)
+    audit = with_cluster_findings(read_audit(results, hosts, errors, datetime.now(timezone.utc)), snapshot)
+    measured = dict.fromkeys(FINISHED.all(), not_measured("the playbook was interrupted")) if is_interrupted else {}
+    if snapshot.get("survey"):
+        measured = SurveyFiles(snapshot["survey"]).summaries()
+    if measured:
+        audit = with_measurements(audit, measured)
+    return _report_audit(audit, arguments, about_report(snapshot), dest, results)
+
+
+def _report_audit(audit: Audit, arguments: Mapping[str, Any], about: dict[str, str], dest: Path | None,
+                  results: Path | None = None) -> dict[str, Any]:
+    not_compared = set(audit.hosts_with(UNKNOWN))
+    audit, ignored = without_ignored(audit, arguments["ignore"])
+    fail_on = audit_fails_on(arguments["fail_on"], audit)
+    differing = read_groups(results, audit.differing) if results else []
+    notes = [*_file_age(audit, arguments["snapshot"]), *([f"Ignored findings: {ignored}", ""] if ignored else ())]
+    data, paths = audit_data(audit, about), {}
+    if dest:
+        path = str(dest / "verify.json")
+        AUDIT_REPORT.check_replaceable(path)
+        paths = {**write_page(audit_page(audit, differing, about), dest, "verify.html"), "verify_json": path}
+        write_private(path, (json.dumps(data, indent=1) + "\n").encode())
+        paths["verify_md"] = str(dest / "verify.md")
+        write_private(paths["verify_md"], format_audit_markdown(audit, about, list(filter(None, notes))).encode())
+        paths.update(write_junit(dest, VERIFY_REPORT, audit_cases(audit, fail_on, not_compared), about))
+    *table, summary = format_audit(audit, display.columns)
+    groups = [{"nodes": compact_hosts(hosts), "hosts": hosts, "verdict": found.verdict, "version": found.version,
+               "lines": found.lines} for found, hosts in audit.groups.items()]
+    return {"changed": False, "table": table, "summary": summary, "groups": groups, "stats": slice_stats(audit, data),
+            "differing_hosts": audit.differing, "failed_hosts": audit.failed, **paths,
+            "broken_hosts": audit.hosts_with(BROKEN), "failure": failure_message(audit, fail_on),
+            **print_report([*table, *notes, summary, *page_line(paths)])}
+
+
+def _report_readiness(found: Readiness, about: Mapping[str, str], dest: Path | None) -> dict[str, Any]:
+    paths = write_junit(dest, READINESS_REPORT, readiness_cases(found), about) if dest else {}
+    *table, summary = format_readiness(found, display.columns)
+    groups = [{"nodes": compact_hosts(hosts), "hosts": list(hosts), **entry._asdict()}
+              for entry, hosts in found.entries.items()]
+    return {"changed": False, "table": table, "summary": summary, "groups": groups,
+            "differing_hosts": list(found.not_ready), "failed_hosts": list(found.failed), **paths,
+            **print_report([*table, summary])}
+
+
+def _file_age(audit: Audit, snapshot: dict[str, Any]) -> list[str]:
+    """Return a note if hosts differ from a cluster file, because it does not have later changes of the cluster."""
+    source = str(snapshot.get("source") or "")
+    if not audit.differing or not all(map(os.path.exists, source.split(", "))):
+        return []
+    written = min(map(os.path.getmtime, find_files(source.split(", "))))
+    age = format_age(time.time() - written)
+    return [f"{source} was written {age} ago. Later changes of the cluster appear as differences.", ""]

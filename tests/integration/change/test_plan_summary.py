@@ -1,0 +1,194 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""A plan begins with one line for each change across the fleet, and its effects have an operator's words."""
+
+from __future__ import annotations
+
+import re
+from contextlib import ExitStack
+
+import pytest
+import yaml
+from ansible_collections.metal.nodenet.plugins.modules import calico_masq, service_loop_block
+from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
+from support.builders import endpoint_slice, service
+from support.fleet import Fleet, cluster
+from support.node import node
+from support.reports import record
+
+NAMES = ("node1", "node2", "node3")
+PROXY = {"detect_local": {"cidrs": ["10.244.0.0/16"]}, "node_name": "node1", "families": ["ipv4"],
+         "nodeport_addresses": ["0.0.0.0/0"]}
+POOL = {"cidr": "10.244.0.0/16", "masquerade": True}
+FLOATING = "198.51.100.10"
+
+
+@pytest.fixture
+def host():
+    with node() as created:
+        created.add_interface("eth0", ["192.0.2.11/24"])
+        yield created
+
+
+def run(host, **arguments):
+    result = host.module(**arguments)
+    assert not result.get("failed"), result["msg"]
+    return result
+
+
+def texts(result):
+    return [change["text"] for change in result["traffic"]["changes"]]
+
+
+def summary(folder, result):
+    record(folder, "node1", **result)
+    return [(line.sentence, line.is_loss) for line in read_fleet(folder, ["node1"], {}).changes]
+
+
+@pytest.mark.parametrize("dataplane", ["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
+def test_a_source_address_that_the_node_lacks(host, tmp_path, dataplane):
+    task = {"module": calico_masq, "pools": [POOL], "families": ["ipv4"], "dataplane": dataplane}
+    run(host, **task)
+    planned = run(host, check=True, **task, nat_outgoing_address="192.0.2.99")
+    assert texts(planned) == ["pods of the pool 10.244.0.0/16 to the outside: source the address of this node "
+                              "(192.0.2.11) → source 192.0.2.99"]
+    assert [warning for warning in planned["warnings"] if "192.0.2.99" in warning and "replies go elsewhere" in warning]
+    assert summary(tmp_path, planned) == [(
+        "pods of the pool 10.244.0.0/16 to the outside: the source changes from the node's address to 192.0.2.99 on "
+        "node1. Warning: the node does not have 192.0.2.99, so replies go elsewhere", True)]
+    assert "(masqueraded 1)" in host.module(**task, nat_outgoing_address="192.0.2.99", refuse=["masqueraded"])["msg"]
+    assert not texts(run(host, check=True, **task, nat_outgoing_address="192.0.2.11"))
+
+
+def plan_of_block(host, mode, cidr):
+    names = [f"web{number}" for number in range(1, 20)]
+    run(host, **PROXY, mode=mode, services=[service(name, clusterIP=f"10.96.0.{name[3:]}") for name in names],
+        endpoint_slices=[endpoint_slice("10.244.1.5", name=name, service_name=name) for name in names])
+    run(host, module=calico_masq, pools=[POOL], families=["ipv4"])
+    return run(host, check=True, module=service_loop_block, cidrs=[cidr], families=["ipv4"])
+
+
+def test_blocking_the_pods_with_the_services_is_a_loss(host):
+    changes = plan_of_block(host, "iptables", "10.0.0.0/8")["traffic"]["changes"]
+    assert [change["loss"] for change in changes] == [True, True]
+    assert changes[0]["subject"] == "blocked range 10.0.0.0/8 except its Services"
+    assert changes[1]["text"].endswith("10.244.1.5:8080 100 % → dropped")
+
+
+@pytest.mark.sampled(every=3)
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+@pytest.mark.parametrize(("cidr", "subject", "is_loss"), [
+    ("10.96.0.0/12", "unused addresses and ports of the blocked range 10.96.0.0/12", False),
+    ("203.0.113.0/24", "blocked range 203.0.113.0/24", True)])
+def test_a_blocked_range_is_one_change(host, mode, cidr, subject, is_loss):
+    planned = plan_of_block(host, mode, cidr)
+    dropped = [change for change in planned["traffic"]["changes"] if "dropped" in change["effects"]]
+    assert [(change["subject"], change["loss"]) for change in dropped] == [(subject, is_loss)], texts(planned)
+
+
+@pytest.mark.sampled(every=2)
+@pytest.mark.parametrize("mode", ["iptables", "nftables"])
+def test_a_service_loses_its_node_port_and_its_affinity(host, tmp_path, mode):
+    task = {**PROXY, "mode": mode, "endpoint_slices": [endpoint_slice("10.244.1.5", "10.244.1.6")]}
+    run(host, **task, services=[service(type="NodePort", sessionAffinity="ClientIP",
+                                        ports=[{"name": "http", "port": 80, "nodePort": 30080}])])
+    planned = run(host, check=True, **task, services=[service()])
+    assert planned["traffic"]["effects"] == {"untranslated": 1, "affinity": 1}
+    closed, affinity = texts(planned)
+    assert closed.endswith("→ the port closes")
+    assert re.search("clients keep their endpoint → .*clients do not keep their endpoint", affinity)
+    assert summary(tmp_path, planned) == [
+        ("default/web:http: the port 30080 closes; clients no longer keep their endpoint on node1", True)]
+
+
+def test_a_new_service_without_endpoints_loses_nothing(host, tmp_path):
+    run(host, **PROXY, allow_empty=True, services=[], endpoint_slices=[])
+    planned = run(host, check=True, **PROXY, services=[service()], endpoint_slices=[])
+    assert summary(tmp_path, planned) == [
+        ("default/web:http: connections to 10.96.0.10:80 are rejected on node1", False)]
+
+
+class Window:
+    """Three nodes with rules, of which the first has a floating IP."""
+
+    def __init__(self, stack, folder, kind):
+        nodes = {name: stack.enter_context(node()) for name in NAMES}
+        for number, host in enumerate(nodes.values(), 11):
+            host.add_interface("eth0", [f"192.0.2.{number}/24"])
+        self.fleet = Fleet(folder, nodes)
+        self.fleet.write("cluster.json", cluster(["10.244.1.5"], services=3, nodes=NAMES))
+        self._common = {
+            "nodenet_cluster_file": "cluster.json", "node_calico_nat": True, "node_families": ["ipv4"],
+            "node_prerequisites": False, "node_persistence": False, "nodenet_commit_confirm": False,
+            "kube_nat_detect_local": {"cidrs": [POOL["cidr"]]}, "kube_nat_mode": kind, "calico_nat_dataplane": kind,
+            "calico_nat_host_ips": False, "calico_nat_masq_pools": [POOL], "calico_nat_service_loop_block_cidrs": []}
+        self.set(["node1"])
+        self.fleet.playbook("apply").ok()
+
+    def set(self, floating_hosts, **variables):
+        self.fleet.set_variables(**{**self._common, **variables})
+        inventory = yaml.safe_load((self.fleet.folder / "inventory.yml").read_text())
+        for name, values in inventory["all"]["children"]["nodes"]["hosts"].items():
+            mapping = {"external": FLOATING, "internal": f"10.244.{name[-1]}.10"}
+            values["calico_nat_floating_ip_mappings"] = [mapping] if name in floating_hosts else []
+        self.fleet.write("inventory.yml", inventory)
+
+    def plan(self, floating_hosts, **variables):
+        self.set(floating_hosts, **variables)
+        self.output = self.fleet.playbook("plan").ok().text
+        return [(f"{line['text']}. {line['warning']}".rstrip(". "), line["loss"])
+                for line in self.fleet.read(".nodenet/plan.json")["changes"]]
+
+
+@pytest.fixture(params=["iptables", "nftables"])
+def window(request, tmp_path):
+    with ExitStack() as stack:
+        yield Window(stack, tmp_path, request.param)
+
+
+@pytest.mark.slow
+def test_three_jobs_in_one_window(window):
+    lines = window.plan(["node2"], calico_nat_masq_pools=[POOL, {"cidr": "10.245.0.0/16", "masquerade": True}],
+                        calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
+    assert lines == [
+        ("203.0.113.0/24 is blocked on node[1-3]: forwarded traffic to it is dropped", True),
+        ("floating IP 198.51.100.10 moves from node1 to node2. nothing on the nodes routes it to node2. Check that the "
+         "network does", False),
+        ("pool 10.245.0.0/16 is added on node[1-3], with masquerading. it is outside kube-proxy's cluster CIDR "
+         "10.244.0.0/16, so Services treat its pods as external clients", False),
+        ("10.96.0.0/12 is blocked on node[1-3]: unused addresses and ports are dropped, and Services keep working",
+         False)]
+    markdown, page = ((window.fleet.folder / f".nodenet/plan.{suffix}").read_text() for suffix in ("md", "html"))
+    for report, details in ((window.output, "calico_masq  "), (markdown, "| nodes"), (page, "<nav")):
+        beginning = report[:report.rindex(details)]
+        assert "floating IP 198.51.100.10 moves from node1 to node2" in beginning
+        assert beginning.lower().count("loss:") == 1
+    red_cards = re.findall(r'<h3>([^<]*)</h3>\s*<span class="badge harmful">', page)
+    assert red_cards == ["blocked range 203.0.113.0/24"]
+
+
+@pytest.mark.slow
+def test_a_floating_ip_is_checked_across_the_fleet(window):
+    assert window.plan(["node1", "node2"]) == [
+        (f"floating IP {FLOATING} is added on node2. 2 nodes will have it: node[1-2]", False)]
+    assert window.plan([]) == [
+        (f"floating IP {FLOATING} is removed from node1. no node of this plan will have it", True)]
+    third = window.fleet.nodes["node3"]
+    third.ip("route", "add", FLOATING, "via", "192.0.2.11")
+    assert window.plan(["node2"]) == [
+        (f"floating IP {FLOATING} moves from node1 to node2. the route on node3 leads it to node1", True)]
+    third.ip("route", "replace", FLOATING, "via", "192.0.2.12")
+    assert window.plan(["node2"]) == [(f"floating IP {FLOATING} moves from node1 to node2", False)]
+    assert window.plan(["node1"]) == []
+
+
+@pytest.mark.slow
+def test_the_effects_are_those_of_the_whole_run(window):
+    window.plan(["node2"], calico_nat_service_loop_block_cidrs=["198.51.100.0/24"])
+    markdown = (window.fleet.folder / ".nodenet/plan.md").read_text()
+    assert re.search(rf"floating IP {FLOATING} from other hosts: 10.244.1.10 100 % → dropped", markdown)
+    assert not re.search(rf"floating IP {FLOATING} from (anywhere|other).*→ (not translated|forwarded)", markdown)

@@ -1,0 +1,79 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Hooks for mkdocs.yml. They add the pages outside of docs/ to the site, so that each page exists only once.
+
+The sources are written for GitHub's Markdown. Their links are relative to the checkout.
+"""
+
+from __future__ import annotations
+
+import json
+import posixpath
+import re
+from pathlib import Path
+from typing import Any
+
+from mkdocs.structure.files import File, Files
+
+TOP = Path(__file__).resolve().parents[2]
+#: The path in the site for each page of the checkout that is outside of docs/.
+OUTSIDE = {"CONTRIBUTING.md": "CONTRIBUTING.md", "CHANGELOG.md": "CHANGELOG.md", "molecule/README.md": "scenarios.md",
+           **{path.relative_to(TOP).as_posix(): path.relative_to(TOP).as_posix()
+              for path in sorted(TOP.glob("roles/*/README.md"))}}
+_LINK = re.compile(r"\[(?P<text>[^\]]*)\]\((?P<path>[\w./-]+)(?P<anchor>#[\w-]+)?\)")
+_ITEM = re.compile(r"(?:[-*]|\d+\.) ")
+
+
+def on_files(files: Files, config: Any) -> Files:
+    """Add the pages that are outside of docs/."""
+    for source, in_site in OUTSIDE.items():
+        files.append(File.generated(config, in_site, abs_src_path=str(TOP / source)))
+    return files
+
+
+def on_page_markdown(markdown: str, page: Any, **_others: Any) -> str:
+    """Return a page with the links and the indentation that the site needs."""
+    in_site = page.file.src_uri
+    source = next((path for path, target in OUTSIDE.items() if target == in_site), f"docs/{in_site}")
+    return _with_wider_lists(_LINK.sub(lambda link: _site_link(link, source, in_site), markdown))
+
+
+def on_post_build(config: Any) -> None:
+    """Put the title of its page before each result of the search, because many pages have the same headings."""
+    path = Path(config.site_dir) / "search/search_index.json"
+    index = json.loads(path.read_text(encoding="utf-8"))
+    titles = {entry["location"]: entry["title"] for entry in index["docs"]}
+    for entry in index["docs"]:
+        page, _hash, anchor = entry["location"].partition("#")
+        if anchor:
+            entry["title"] = f"{titles[page]}: {entry['title']}"
+    path.write_text(json.dumps(index), encoding="utf-8")
+
+
+def _site_link(link: re.Match[str], source: str, in_site: str) -> str:
+    """Return a link as it is in the site. A link to a file that the site lacks, such as a playbook, becomes text."""
+    target = posixpath.normpath(posixpath.join(posixpath.dirname(source), link["path"]))
+    if target.startswith("docs/") or target in OUTSIDE:
+        path = posixpath.relpath(OUTSIDE.get(target, target.removeprefix("docs/")), posixpath.dirname(in_site) or ".")
+        return f"[{link['text']}]({path}{link['anchor'] or ''})"
+    # mkdocs reports a link that leads nowhere.
+    return link["text"] if (TOP / target).exists() else link[0]
+
+
+def _with_wider_lists(markdown: str) -> str:
+    """Indent the content of list items by four spaces. mkdocs needs that, while GitHub accepts the marker's width."""
+    lines, width, in_code = [], 0, False
+    for line in markdown.splitlines():
+        if line.startswith("```"):
+            in_code = not in_code
+        if not in_code and (item := _ITEM.match(line)):
+            width = item.end()
+        elif width and line.startswith(" " * width):
+            # A nested list that has four spaces for each level stays as it is.
+            if not re.match(r"(?: {4})+[-*] ", line):
+                line = " " * (4 - width) + line
+        elif line:
+            width = 0
+        lines.append(line)
+    return "\n".join(lines) + "\n"

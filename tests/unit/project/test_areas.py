@@ -1,0 +1,114 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Each file has its areas, and CI finds those that a change touches."""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from fnmatch import filter as matching
+from pathlib import Path
+
+import pytest
+from tools.areas import AREAS, TABLE, TOP, areas_of, changed_areas, listed_areas
+
+_WRITE, _FOLLOW, _DIAGNOSE = "tests/integration/write/a.py", "roles/follow/a.yml", "playbooks/verify.yml"
+
+
+def _git(top: Path, *arguments: str) -> str:
+    settings = ["-c", "user.name=Test", "-c", "user.email=test@example.org", "-c", "commit.gpgsign=false"]
+    return subprocess.run(["git", *settings, *arguments], cwd=top, capture_output=True, text=True, check=True).stdout
+
+
+def _commit(top: Path, path: str) -> None:
+    (top / path).parent.mkdir(parents=True, exist_ok=True)
+    (top / path).write_text(path)
+    _git(top, "add", path)
+    _git(top, "commit", "-m", path)
+
+
+@pytest.fixture(scope="module")
+def files() -> list[str]:
+    if not (TOP / ".git").exists():
+        pytest.skip("this is not a clone")
+    return _git(TOP, "ls-files").splitlines()
+
+
+@pytest.fixture
+def origin(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """A repository with three commits. The last one touches the diagnosis, and the one before it the writer."""
+    monkeypatch.delenv("NODENET_BASE", raising=False)
+    _git(tmp_path, "init", "-b", "main", "origin")
+    for path in ("README.md", _WRITE, _DIAGNOSE):
+        _commit(tmp_path / "origin", path)
+    return tmp_path / "origin"
+
+
+def _clone(origin: Path, *options: str) -> Path:
+    _git(origin.parent, "clone", *options, origin.as_uri(), "clone")
+    return origin.parent / "clone"
+
+
+def test_the_table_covers_all_files(files) -> None:
+    assert [path for path in files if listed_areas(path) is None] == []
+
+
+def test_each_pattern_matches_a_file(files) -> None:
+    assert [pattern for _areas, row in TABLE for pattern in row.split() if not matching(files, pattern)] == []
+
+
+def test_source_and_tests_have_an_area(files) -> None:
+    folders = ("plugins/", "playbooks/", "roles/", "tests/unit/", "tests/conformance/", "tests/integration/",
+               "tests/upgrade/", "tests/fuzz/")
+    assert [path for path in files if path.startswith(folders) and not listed_areas(path)] == []
+
+
+def test_the_folder_of_an_integration_test_is_its_area(files) -> None:
+    for path in matching(files, "tests/integration/*test_*.py"):
+        assert areas_of(path) == (path.split("/")[2],)
+
+
+def test_an_unknown_area_is_an_error_that_lists_the_areas() -> None:
+    done = subprocess.run([sys.executable, TOP / "tests/tools/areas.py", "check", "write", "read"],
+                          capture_output=True, text=True, check=False)
+    assert done.returncode == 2
+    assert all(area in done.stderr for area in AREAS)
+
+
+def test_the_change_of_a_fresh_clone_is_its_last_commit(origin) -> None:
+    assert changed_areas(origin) == ["diagnose"]
+    assert changed_areas(_clone(origin)) == ["diagnose"]
+
+
+def test_the_change_of_a_branch_is_what_it_has_added(origin) -> None:
+    clone = _clone(origin)
+    _git(clone, "switch", "-c", "topic")
+    _commit(clone, _FOLLOW)
+    _commit(clone, "docs/a.md")
+    _commit(origin, "plugins/a.py")
+    _git(clone, "fetch")
+    assert changed_areas(clone) == ["follow"]
+
+
+def test_a_variable_selects_the_base(origin, monkeypatch) -> None:
+    monkeypatch.setenv("NODENET_BASE", "HEAD~2")
+    assert changed_areas(origin) == ["write", "diagnose"]
+
+
+def test_without_a_base_all_areas_are_touched(origin, monkeypatch) -> None:
+    assert changed_areas(_clone(origin, "--depth=1")) == list(AREAS)
+    monkeypatch.setenv("NODENET_BASE", "missing")
+    assert changed_areas(origin) == list(AREAS)
+
+
+def test_a_moved_file_touches_both_areas(origin) -> None:
+    _git(origin, "mv", _WRITE, "playbooks/follow.yml")
+    _git(origin, "commit", "-m", "Move")
+    assert changed_areas(origin) == ["write", "follow"]
+
+
+@pytest.mark.parametrize(("path", "areas"), [("docs/a.md", []), ("unknown/a.py", list(AREAS))])
+def test_a_document_touches_no_area_and_an_unknown_file_all(origin, path, areas) -> None:
+    _commit(origin, path)
+    assert changed_areas(origin) == areas

@@ -1,0 +1,126 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Which tests pytest and CI run: areas, parts, the deadline, and the fast tests of the guarantees."""
+
+from __future__ import annotations
+
+import ast
+import os
+import re
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+from tools.areas import TOP
+
+_CASES = "import pytest\n@pytest.mark.parametrize('number', range(12))\ndef test_it(number): pass\n"
+_WRITE, _DIAGNOSE = "tests/integration/write/test_a.py", "tests/integration/diagnose/test_b.py"
+
+
+def _pytest(top: Path, files: dict[str, str], *options: str) -> subprocess.CompletedProcess[str]:
+    """Run pytest with the plugin, on a checkout that has only these files."""
+    for path, text in {"pytest.ini": "[pytest]\nmarkers =\n slow\n sampled\n guarantee\n", **files}.items():
+        (top / path).parent.mkdir(parents=True, exist_ok=True)
+        (top / path).write_text(text)
+    environment = {**os.environ, "PYTHONPATH": str(TOP / "tests"), "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
+    return subprocess.run([sys.executable, "-m", "pytest", "-p", "tools.selection", "-q", *options], cwd=top,
+                          env=environment, capture_output=True, text=True, check=False)
+
+
+def _collected(top: Path, *options: str) -> list[str]:
+    files = dict.fromkeys([_WRITE, _DIAGNOSE, "tests/upgrade/test_c.py"], _CASES)
+    return re.findall(r"^tests/\S+::\S+", _pytest(top, files, "--collect-only", *options).stdout, re.MULTILINE)
+
+
+def test_an_area_has_its_own_tests_and_those_of_all_areas(tmp_path) -> None:
+    files = {test.partition("::")[0] for test in _collected(tmp_path, "--area=write")}
+    assert files == {_WRITE, "tests/upgrade/test_c.py"}
+
+
+@pytest.mark.slow
+def test_the_other_parts_follow_in_rotation_with_the_writer_first(tmp_path) -> None:
+    parts = {part: _collected(tmp_path, f"--part={part}/3") for part in (1, 3)}
+    expected = [test for file in (_WRITE, _DIAGNOSE) for part in (3, 1) for test in parts[part] if file in test]
+    assert 0 < len(expected) < 24
+    assert _collected(tmp_path, "--after-part=2/3") == expected
+
+
+@pytest.mark.parametrize("workers", [(), pytest.param(("-p", "xdist", "-n1"), marks=pytest.mark.slow)])
+def test_no_test_starts_after_the_deadline_and_that_is_no_failure(tmp_path, workers) -> None:
+    # The first test moves the clock.
+    first = "import time\ndef test_first():\n    now = time.time\n    time.time = lambda: now() + 7200\n"
+    done = _pytest(tmp_path, {_WRITE: first + "def test_late(): assert False\n", _DIAGNOSE: _CASES},
+                   f"--deadline={time.time() + 3600}", *workers, _WRITE, _DIAGNOSE)
+    assert done.returncode == 0, done.stdout
+    assert "1 passed, 13 left out" in done.stdout
+    assert f'write: 1 left out. "make slow AREA=write" runs them\n     1  {_WRITE}\n' in done.stdout
+    assert f'diagnose: 12 left out. "make slow AREA=diagnose" runs them\n    12  {_DIAGNOSE}\n' in done.stdout
+
+
+def test_the_test_of_a_guarantee_cannot_be_slow(tmp_path) -> None:
+    text = "import pytest\npytestmark = pytest.mark.slow\n@pytest.mark.guarantee(1)\ndef test_it(): pass\n"
+    done = _pytest(tmp_path, {_WRITE: text})
+    assert done.returncode == pytest.ExitCode.USAGE_ERROR
+    assert "test_it tests a guarantee" in done.stderr
+
+
+def _tests_of_guarantees() -> Iterator[tuple[int, str, str]]:
+    for path in [*TOP.glob("tests/integration/*/test_*.py"), *TOP.glob("tests/conformance/**/test_*.py")]:
+        text = path.read_text(encoding="utf-8")
+        if "mark.guarantee" not in text:
+            continue
+        for function in ast.parse(text).body:
+            for decorator in getattr(function, "decorator_list", []):
+                for number in re.findall(r"mark\.guarantee\((\d+)\)", ast.unparse(decorator)):
+                    yield int(number), str(path.relative_to(TOP)), function.name
+
+
+def test_each_guarantee_has_a_fast_test_that_contributors_can_find() -> None:
+    design = (TOP / "docs/architecture.md").read_text(encoding="utf-8").partition("\n## ")[0]
+    guarantees = {int(number) for number in re.findall(r"^(\d+)\. \*\*", design, re.MULTILINE)}
+    rows = re.findall(r"^\| (\d+)\. .* \| `(\S+)` \| `(test_\w+)` \|$",
+                      (TOP / "CONTRIBUTING.md").read_text(encoding="utf-8"), re.MULTILINE)
+    tests = set(_tests_of_guarantees())
+    assert {number for number, _path, _name in tests} == guarantees != set()
+    assert {(int(number), path, name) for number, path, name in rows} == tests
+
+
+def _ci(top: Path, turn: str, *, elapsed: int = 0, failing: str = "nothing") -> tuple[int, list[str]]:
+    """Run a copy of .ci/run with a make that only records its arguments. Return the exit code and the records."""
+    for path in (".ci/run", "tests/tools/sections.sh"):
+        (top / path).parent.mkdir(parents=True)
+        shutil.copy(TOP / path, top / path)
+    (top / "molecule/fleet").mkdir(parents=True)
+    (top / "molecule/fleet/molecule.yml").touch()
+    (top / "make").write_text(f'#!/bin/sh\necho "$*" >>{top}/calls\n[ "$1" != {failing} ]\n')
+    (top / "make").chmod(0o755)
+    environment = {**os.environ, "PATH": f"{top}:{os.environ['PATH']}", "SECONDS": str(elapsed)}
+    done = subprocess.run(["bash", top / ".ci/run", turn], env=environment, capture_output=True, check=False)
+    return done.returncode, (top / "calls").read_text().splitlines()
+
+
+@pytest.mark.parametrize(("minute", "seconds_left"), [(30, 18 * 60), (47, 3 * 60), (60, 3 * 60)])
+def test_ci_ends_with_the_changed_areas_in_the_time_that_is_left(tmp_path, minute, seconds_left) -> None:
+    started = time.time()
+    code, calls = _ci(tmp_path, "14", elapsed=minute * 60)
+    command, _equals, deadline = calls[-1].rpartition("=")
+    assert (code, command) == (0, "slow-changed PART=3/12 DEADLINE")
+    assert "slow PART=3/12" in calls
+    assert started - 2 <= int(deadline) - seconds_left <= time.time() + 2
+
+
+@pytest.mark.parametrize("failing", ["slow-changed", "slow", "lint"])
+def test_ci_fails_if_a_step_fails(tmp_path, failing) -> None:
+    code, calls = _ci(tmp_path, "0", failing=failing)
+    assert code == 1
+    assert calls[-1].startswith("slow-changed ")
+
+
+def test_the_run_of_all_turns_has_all_slow_tests_once(tmp_path) -> None:
+    code, calls = _ci(tmp_path, "all")
+    assert (code, [call for call in calls if call.startswith("slow")]) == (0, ["slow"])
