@@ -26,6 +26,9 @@ from support.wired_node import run_ip
 
 #: Pods on the bridge cni0 with VXLAN, the same with direct routes, and routed pods in blocks with VXLAN.
 FLANNEL, HOST_GW, CALICO = "flannel", "host-gw", "calico"
+#: Gives a node the links of a Cilium that has a pod.
+CILIUM_LINKS = ("ip link add cilium_host up type bridge; ip link add lxc0 up type veth peer name lxc1;"
+                "ip link set lxc1 up")
 #: Name, VNI and port.
 _TUNNELS = {FLANNEL: ("flannel.1", 1, 8472), CALICO: ("vxlan.calico", 4096, 4789)}
 _SYSCTLS = ("net.ipv4.ip_forward=1", "net.ipv6.conf.all.forwarding=1", "net.ipv6.conf.default.accept_dad=0",

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 from ..cluster.kinds import MissingKindError
 from ..cluster.unread import with_checked_kinds
+from ..diagnosis.networks.all_cnis import without_leftovers
 from ..diagnosis.proxy_rules import OTHER_PROXY
 from ..felix.options import CalicoOptions
 from ..finding import INFO, WARNING, Code, Message
@@ -131,7 +132,7 @@ class Comparison(NamedTuple):
 def _replaced_proxy(context: RunContext) -> Message:
     """Return a reason not to compare if the node has another proxy, and neither kube-proxy nor its rules."""
     node = context.node
-    others = other_proxies(node)
+    others = without_leftovers(other_proxies(node), node)
     if not others or node.programs(PROXY_PROGRAMS) or TABLE in node.table_names() or any(
             "\n-A KUBE-SVC-" in one.dump.text or IPVS_SIGN in one.dump.text for one in context.rules_to_remove()):
         return ""

@@ -18,7 +18,8 @@ from ..audit.changes import Changes, LogEntry, entries_from_json
 from ..audit.comparison import Comparison
 from ..cluster.file import parse_items
 from ..cluster.workloads import WORKLOADS
-from ..diagnosis.pod_network.agents import AGENTS, DAEMON_CONNECTIONS
+from ..diagnosis.networks.all_cnis import AGENTS
+from ..diagnosis.pod_network.agents import DAEMON_CONNECTIONS
 from ..felix.detect.health import FELIX_HEALTH
 from ..felix.detect.sources import LOCAL_SOURCES
 from ..kube_proxy.detect.running import PROXY_ANSWERS

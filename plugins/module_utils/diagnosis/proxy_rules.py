@@ -19,6 +19,7 @@ from .clients import OTHER_NODES, OUTSIDE
 from .drops import BLOCKED, drop_of
 from .frontends import CLUSTER_IP, EXTERNAL_IP, NODE_PORT
 from .intent import Intent, endpoint_of, refusal
+from .networks.all_cnis import without_leftovers
 from .view import LOCAL_POD
 
 OTHER_PROXY = Code("other-proxy", UNKNOWN_SEVERITY,
@@ -42,7 +43,7 @@ def unknown_translation(exchange: Exchange, intent: Intent) -> Cause | None:
     text = f"no rule translates the {intent.frontend_kind}, but {{}} can, which is not evaluated"
     if not view.mode.translates_with_rules and view.state.virtual_servers() is None:
         return Cause(NOT_DIAGNOSED, text.format("IPVS"), outcome=Status.UNKNOWN, fix="Save the output of ipvsadm -Sn")
-    proxies = replacing_proxies(view.state)
+    proxies = without_leftovers(replacing_proxies(view.state), view.state)
     return Cause(OTHER_PROXY, text.format(proxies[0].name), outcome=Status.UNKNOWN) if proxies else None
 
 

@@ -22,7 +22,7 @@ from support.builders import endpoint, endpoint_slice, service
 from support.connections import LONG
 from support.explain import codes_of, explain, read_state
 from support.network_audits import audit_states, captured, states_of
-from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW, tunnel_cluster
+from support.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW, tunnel_cluster
 
 pytestmark = pytest.mark.slow
 
@@ -141,7 +141,7 @@ def test_a_pool_with_nat_outgoing_that_is_not_masqueraded(build, fault, words):
     (FLANNEL, "true", "pod-address-kept", "no rule"),
     (HOST_GW, f"{MASQ_AGENT}; iptables -t nat -I IP-MASQ-AGENT -j RETURN", "pod-address-kept", "IP-MASQ-AGENT"),
     (HOST_GW, "[ $N = 1 ] || iptables -t nat -A POSTROUTING -o eth0 ! -d 10.244.0.0/16 -j MASQUERADE", "", ""),
-    (HOST_GW, f"if [ $N = 1 ]; then ip link add cilium_host type bridge; else {MASQ_AGENT}; fi", "", ""),
+    (HOST_GW, f"if [ $N = 1 ]; then {CILIUM_LINKS}; else {MASQ_AGENT}; fi", "", ""),
 ], ids=["pool", "routed", "overlay", "ip-masq-agent", "one-router", "ebpf"])
 def test_a_network_with_routes_to_pods_needs_no_masquerading(build, cni, change, code, words):
     edge = build(cni)

@@ -23,7 +23,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audi
 from support.builders import endpoint, endpoint_slice, service
 from support.playbooks import run_playbook, write_inventory
 from support.probes import explain_with_packets, survey
-from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW, tunnel_cluster
+from support.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW, tunnel_cluster
 
 pytestmark = pytest.mark.slow
 
@@ -279,7 +279,7 @@ def test_a_sidecar_proves_nothing(cluster):
 
 @pytest.mark.parametrize(("host", "command", "nodes", "note"), [
     ("server2", "iptables -A INPUT ! -s 10.244.2.1 -p tcp --syn -j DROP", None, "rules inside of the pods"),
-    ("node2", "ip link add cilium_host type bridge; tc qdisc add dev flannel.1 root pfifo limit 0", None, "Cilium"),
+    ("node2", f"{CILIUM_LINKS}; tc qdisc add dev flannel.1 root pfifo limit 0", None, "Cilium"),
     ("node2", "iptables -I FORWARD -j DROP", ["node1"], "the other end were not checked"),
 ])
 def test_silence_that_can_be_intended_is_a_note(cluster, host, command, nodes, note):

@@ -58,7 +58,8 @@ def test_a_cluster_may_leave_all_pods_to_its_gateway(start_cluster, leftover):
     cluster.run("outside", "sysctl -qw net.ipv4.ip_forward=1; for m in 1 2 3; do "
                            "ip route add 10.244.$m.0/24 via 192.0.2.1$m; done")
     if leftover in ("cilium_host", "ovn0"):
-        everywhere(cluster, f"ip link add {leftover} up type bridge")
+        everywhere(cluster, f"ip link add {leftover} up type bridge; ip link add ovs-system type bridge;"
+                            "ip link add lxc0 up master ovs-system type veth peer name pod0; ip link set pod0 up")
     elif leftover == "BGP":
         object_of(cluster, "IPPool", "pods")["spec"]["vxlanMode"] = "Never"
     else:

@@ -22,7 +22,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.que
 from support.explain import follow, read_state
 from support.losses import faults
 from support.probes import explain_with_packets, run_pursuit, run_request
-from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW
+from support.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW
 from support.waiting import wait_until
 
 #: For each of four clusters.
@@ -101,7 +101,7 @@ def test_the_place_and_its_rule_are_named(start_cluster):
     ("node1", "ip route replace 2001:db8:2::/64 via 2001:db8:ff::99", "[2001:db8:2::10]:8080",
      ["within node1", "no neighbour advertisement for 2001:db8:ff::99"]),
     ("outside", "ip link set eth0-2 nomaster", "10.244.2.10:8080/udp", ["no ARP reply for 192.0.2.12"]),
-    ("node2", "ip link add cilium_host type bridge; tc qdisc add dev cni0 root pfifo limit 0", "default/web2",
+    ("node2", f"{CILIUM_LINKS}; tc qdisc add dev cni0 root pfifo limit 0", "default/web2",
      ["the eBPF programs of Cilium can hide steps on node2"]),
 ])
 def test_what_else_was_seen_is_named(start_cluster, host, script, destination, parts):
@@ -115,7 +115,7 @@ def test_what_else_was_seen_is_named(start_cluster, host, script, destination, p
 @pytest.mark.slow
 def test_packets_decide_what_the_model_leaves_open(start_cluster):
     cluster = start_cluster(count=2)
-    cluster.run("node2", "ip link add cilium_host type bridge")
+    cluster.run("node2", CILIUM_LINKS)
     question = look_up(parse_names("10.244.1.20", "default/web2"), cluster.items)
     lines = format_answer(answer_of(follow(question, lambda name: read_state(cluster.nodes[name]))), 80)
     assert "Answer:   Unknown. A prediction: nodenet_connect=true tests it." in lines

@@ -12,7 +12,7 @@ from ...netfilter.kernel.programs import PROXY_PROGRAMS
 from ...node_state.parts.host import earlier_runs_fact
 from ..cause import Cause, Status
 from ..check import Check
-from ..pod_network.agents import AGENTS, KUBELET
+from ..networks.all_cnis import AGENTS, KUBELET
 from ..summary import Fact
 from ..view import NodeView
 

@@ -13,6 +13,7 @@ class Antrea(Cni):
 
     title = "Antrea"
     links = ("antrea-gw0",)
+    switches = ("ovs-system",)
     agents = ("antrea-agent",)
     masquerading_chains = ("ANTREA-",)
     hidden_in = "OpenFlow rules"

@@ -56,7 +56,7 @@ class Calico(Cni):
     address_setting = "IP_AUTODETECTION_METHOD"
     allows_nat = False
 
-    def sign(self, node: str, interfaces: Collection[str]) -> CniSign:
+    def sign(self, node: str, of_links: CniSign) -> CniSign:
         if not self.pools:
             return CniSign.NONE
         # Canal has a pool without either: flannel connects the nodes, and Calico only enforces policies.
@@ -161,7 +161,8 @@ class CalicoEbpf(Cni):
 
     title = "Calico's eBPF dataplane"
     links = ("bpfin.cali",)
+    agents = FELIX_PROGRAMS
     hidden_in = "eBPF programs"
 
-    def sign(self, node: str, interfaces: Collection[str]) -> CniSign:
+    def sign(self, node: str, of_links: CniSign) -> CniSign:
         return CniSign.NONE

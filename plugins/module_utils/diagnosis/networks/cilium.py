@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from ...netfilter.kernel.routes import Link
 from .cni import Cni
 
 
@@ -15,3 +16,7 @@ class Cilium(Cni):
     links = ("cilium_host",)
     agents = ("cilium-agent",)
     hidden_in = "eBPF programs"
+
+    @classmethod
+    def leads_to_pod(cls, name: str, link: Link) -> bool:
+        return name.startswith("lxc") and name != "lxc_health" and link.kind != "bridge"

@@ -10,6 +10,7 @@ from enum import IntEnum
 from functools import cached_property
 from typing import Any, NamedTuple
 
+from ...netfilter.kernel.routes import PAIRS, Link
 from ...netfilter.rules.addresses import parse_address
 from ...trace.model.packets import Branch
 from ...trace.model.ranges import Ranges, contains
@@ -27,10 +28,13 @@ class CniSign(IntEnum):
 
     NONE = 0
     POOL = 1
-    ANNOTATION = 2
+    #: It has a link that may be in use, or may be left over.
+    IDLE_LINK = 2
+    ANNOTATION = 3
     #: It has given networks to nodes, or is configured to use tunnels.
-    NETWORK = 3
-    LINK = 4
+    NETWORK = 4
+    #: It has a link that is in use.
+    LINK = 5
 
 
 class PodPool(NamedTuple):
@@ -92,6 +96,8 @@ class Cni:
     title = "the CNI"
     #: Links that only this CNI creates.
     links: tuple[str, ...] = ()
+    #: Further links of which its pods are ports.
+    switches: tuple[str, ...] = ()
     #: What the names of the links to its pods begin with, if no other program uses that.
     pod_links: tuple[str, ...] = ()
     #: The processes of which each node needs one, and those of its routing daemon.
@@ -112,13 +118,18 @@ class Cni:
         self.objects, self.family = objects, family
 
     @classmethod
-    def is_on_node(cls, interfaces: Collection[str]) -> bool:
-        """Return whether a node has one of its links."""
+    def has_links(cls, interfaces: Collection[str]) -> bool:
+        """Return whether a node has one of its links. ``link_use.py`` tells whether it is in use."""
         return any(name in cls.links or name.startswith(cls.pod_links) for name in interfaces)
 
-    def sign(self, node: str, interfaces: Collection[str]) -> CniSign:
-        """Return what suggests that this CNI connects a node to the others."""
-        return CniSign.LINK if any(name in interfaces for name in self.links) else CniSign.NONE
+    @classmethod
+    def leads_to_pod(cls, name: str, link: Link) -> bool:
+        """Return whether a link attaches a pod to this CNI."""
+        return name.startswith(cls.pod_links) or (link.kind in PAIRS and link.master in (*cls.links, *cls.switches))
+
+    def sign(self, node: str, of_links: CniSign) -> CniSign:
+        """Return what suggests that this CNI connects a node to the others. ``of_links``: what its links show."""
+        return of_links if self.links else CniSign.NONE
 
     @property
     def pools(self) -> Sequence[PodPool]:

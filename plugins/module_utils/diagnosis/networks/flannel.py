@@ -6,7 +6,6 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Collection
 from contextlib import suppress
 
 from ...cluster.kept_fields import FLANNEL_PREFIX
@@ -28,7 +27,7 @@ class Flannel(Cni):
     address_setting = "--iface"
     uses_node_addresses = True
 
-    def sign(self, node: str, interfaces: Collection[str]) -> CniSign:
+    def sign(self, node: str, of_links: CniSign) -> CniSign:
         return CniSign.ANNOTATION if self.has_started(node) and self._backend(node) in _DEVICES else CniSign.NONE
 
     def published(self, node: str) -> Published:

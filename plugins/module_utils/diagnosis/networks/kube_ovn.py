@@ -13,5 +13,6 @@ class KubeOvn(Cni):
 
     title = "Kube-OVN"
     links = ("ovn0",)
+    switches = ("ovs-system",)
     agents = ("kube-ovn-daemon",)
     hidden_in = "OpenFlow rules"

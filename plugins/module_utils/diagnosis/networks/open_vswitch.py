@@ -5,8 +5,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection
-
 from .cni import Cni, CniSign
 
 
@@ -17,5 +15,5 @@ class OpenVswitch(Cni):
     links = ("ovs-system",)
     hides_policies = True
 
-    def sign(self, node: str, interfaces: Collection[str]) -> CniSign:
+    def sign(self, node: str, of_links: CniSign) -> CniSign:
         return CniSign.NONE

@@ -13,5 +13,6 @@ class OvnKubernetes(Cni):
 
     title = "OVN-Kubernetes"
     links = ("ovn-k8s-mp0",)
+    switches = ("ovs-system",)
     agents = ("ovn-controller",)
     hidden_in = "OpenFlow rules"

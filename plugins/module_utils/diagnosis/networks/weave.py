@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from ...netfilter.kernel.routes import Link
 from .cni import Cni
 
 
@@ -15,3 +16,8 @@ class Weave(Cni):
     links = ("weave",)
     agents = ("weaver",)
     masquerading_chains = ("WEAVE",)
+
+    @classmethod
+    def leads_to_pod(cls, name: str, link: Link) -> bool:
+        # Weave has ports of its own, such as vethwe-bridge.
+        return super().leads_to_pod(name, link) and not name.startswith("vethwe-")

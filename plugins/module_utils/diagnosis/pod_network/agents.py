@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The parts of the node state that tell which programs of the pod network run."""
+"""The part of the node state that tells with whom the routing daemons are connected."""
 
 from __future__ import annotations
 
@@ -14,22 +14,15 @@ from contextlib import suppress
 from ...netfilter.kernel.programs import running_programs
 from ...node_state.part import Part
 from ...node_state.state import NodeState
-from ..networks.all_cnis import CNIS
+from ..networks.all_cnis import ROUTING_DAEMONS
 
-KUBELET = "kubelet"
-_DAEMONS = tuple(name for cni in CNIS for name in cni.routing_daemons)
 _ESTABLISHED = "01"
-
-
-def _running(_node: NodeState) -> list[str]:
-    names = (KUBELET, *_DAEMONS, *(name for cni in CNIS for name in cni.agents))
-    return sorted({program.name for program in running_programs(names)})
 
 
 def _connections(_node: NodeState) -> list[str] | None:
     """Return the addresses with which a routing daemon has a TCP connection; None if they cannot be read."""
     try:
-        files = {os.readlink(entry.path) for program in running_programs(_DAEMONS)
+        files = {os.readlink(entry.path) for program in running_programs(ROUTING_DAEMONS)
                  for entry in os.scandir(f"/proc/{program.pid}/fd")}
         return sorted({address for address, inode in _established() if f"socket:[{inode}]" in files}) if files else []
     except OSError:
@@ -47,6 +40,5 @@ def _established() -> Iterator[tuple[str, str]]:
                     yield socket.inet_ntop(family, packed).removeprefix("::ffff:"), more[5]
 
 
-AGENTS: Part[frozenset[str]] = Part("agents", "processes", read=_running, from_json=frozenset, unknown=[])
 DAEMON_CONNECTIONS: Part[frozenset[str]] = Part("daemon connections", "BGP sessions", read=_connections,
                                                 from_json=frozenset, unknown=[])

@@ -16,8 +16,9 @@ from ...trace.model.values import network_ranges
 from ..cause import Cause, Status
 from ..clients import Client
 from ..drops import BLOCKED, drop_of
+from ..networks.all_cnis import AGENTS
 from ..networks.cni import BgpSetup
-from .agents import AGENTS, DAEMON_CONNECTIONS
+from .agents import DAEMON_CONNECTIONS
 from .facts import BGP_DOWN, MOST, NO_PEER_ROUTE, POD_NETWORK_RISK
 from .network import PodNetwork
 from .node_address import address_cause

@@ -17,7 +17,7 @@ from ...trace.model.values import address_number, network_ranges
 from ..cause import Cause
 from ..drops import LINK_DOWN, NO_ROUTE
 from ..family_view import FamilyView
-from ..networks.all_cnis import hidden_dataplanes, read_cnis
+from ..networks.all_cnis import hidden_dataplanes, link_sign, read_cnis
 from ..networks.cni import TUNNEL_TITLES, BgpSetup, CniSign, ExpectedRoute, PodPool, field_of, pool_with
 from .node_routes import NodeRoutes
 from .peer_route import PeerRoute
@@ -29,10 +29,11 @@ class PodNetwork(NodeRoutes):
     def __init__(self, view: FamilyView) -> None:
         super().__init__(view)
         self.all_cnis = read_cnis(view.objects, view.family)
+        signs = {cni: cni.sign(self.node, link_sign(type(cni), view.state)) for cni in self.all_cnis}
         #: The one that connects this node to the others.
-        self.cni = max(self.all_cnis, key=lambda cni: cni.sign(self.node, self.links))
+        self.cni = max(signs, key=signs.__getitem__)
         #: The CNI is known only by its links, so nothing tells which routes and MTUs it needs.
-        self.has_own_routing = self.cni.sign(self.node, self.links) == CniSign.LINK
+        self.has_own_routing = signs[self.cni] in (CniSign.LINK, CniSign.IDLE_LINK)
         self.hiding_cni = next(iter(hidden_dataplanes(view.state)), None)
         self.pools = [pool for cni in self.all_cnis for pool in cni.pools]
         self.published = cache(self.cni.published)
