@@ -16,6 +16,7 @@ from ansible.plugins.action import ActionBase
 from ansible.utils.display import Display
 
 from ..module_utils.diagnosis.cause import Cause
+from ..module_utils.diagnosis.check import tracebacks_to
 from ..module_utils.kube_proxy.arguments import ProxyParams
 from ..module_utils.messages import one_line, short_repr
 from ..module_utils.netfilter.errors import NetfilterError
@@ -70,7 +71,7 @@ class ActionModule(ActionBase):
             mutually_exclusive=[("source", "question")], required_one_of=[("source", "question")])
         options = json.loads(json.dumps(arguments, default=str))
         try:
-            with no_garbage_collection():
+            with no_garbage_collection(), tracebacks_to(Display().vvv):
                 progress = Progress.load(options["question"]) if options["question"] else self._start(options)
                 result: dict[str, Any] = self._read(progress, options["read"]) if options["read"] else {}
                 unread = progress.advance(self._host_of, self._params_of) or progress.watch(self._host_of, _show)

@@ -22,11 +22,12 @@ from ..module_utils.audit.audit import ModuleAudit
 from ..module_utils.cluster.file import read_file
 from ..module_utils.cluster.workloads import Workloads
 from ..module_utils.commands.arguments import ARGUMENTS
-from ..module_utils.commands.node_audit import AuditRequest, AuditResponse, audit_node, decompress, unpack
+from ..module_utils.commands.node_audit import TRACEBACKS, AuditRequest, AuditResponse, audit_node, decompress, unpack
 from ..module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ..module_utils.diagnosis.check import tracebacks_to
 from ..module_utils.diagnosis.summary import NODE
 from ..module_utils.finding import FAILED, worst_verdict
-from ..module_utils.messages import short_repr
+from ..module_utils.messages import printable, short_repr
 from ..module_utils.netfilter.errors import NetfilterError
 from ..module_utils.reconcile.result import SUMMARY, RunResult
 from ..modules.node_audit import DOCUMENTATION
@@ -73,7 +74,7 @@ class ActionModule(ActionBase):
         try:
             super().run(tmp, task_vars)
             use_pod(self, self._variables, task_vars)
-            with no_garbage_collection():
+            with no_garbage_collection(), tracebacks_to(partial(display.vvv, host=host)):
                 result = self._audit(self.validate_argument_spec(
                     argument_spec=_ARGUMENTS, mutually_exclusive=[("saves", "collect")])[1], host)
         except AnsibleConnectionFailure as error:
@@ -195,7 +196,10 @@ class ActionModule(ActionBase):
                                                variables=self._variables.raw))
         if result.get("failed"):
             raise ValueError(error_of(result))
-        response: AuditResponse = unpack(result["response"])
+        fields = unpack(result["response"])
+        for traceback in fields.pop(TRACEBACKS, ()):
+            display.vvv("\n".join(map(printable, traceback.split("\n"))), self._variables.raw["inventory_hostname"])
+        response: AuditResponse = fields
         return response
 
 

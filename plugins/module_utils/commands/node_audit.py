@@ -18,6 +18,7 @@ from ..audit.changes import Changes, LogEntry, entries_from_json
 from ..audit.comparison import Comparison
 from ..cluster.file import parse_items
 from ..cluster.workloads import WORKLOADS
+from ..diagnosis.check import tracebacks_to
 from ..diagnosis.networks.all_cnis import AGENTS
 from ..diagnosis.pod_network.agents import DAEMON_CONNECTIONS
 from ..felix.detect.health import FELIX_HEALTH
@@ -36,6 +37,8 @@ from .privileges import lacks_net_admin
 
 #: What a copy of the node's state has besides the parts of ``node_state``.
 MORE_PARTS = (PROXY_ANSWERS, LOCAL_SOURCES, FELIX_HEALTH, AGENTS, DAEMON_CONNECTIONS)
+#: A packed response also has this key if checks have crashed.
+TRACEBACKS = "tracebacks"
 _MAX_BYTES = 1 << 30
 #: In packed JSON, an object with only this key stands for the bytes with that number.
 _ATTACHMENT = "nodenet attachment"
@@ -131,13 +134,15 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
 def respond(request: str) -> str:
     """Return the packed ``AuditResponse`` to a packed ``AuditRequest``. Raises ``NetfilterError``."""
     asked = AuditRequest(*unpack(request))
-    response = audit_node(asked)
+    tracebacks: set[str] = set()
+    with tracebacks_to(tracebacks.add):
+        response = audit_node(asked)
     if lacks_net_admin() and not any(params["saves"] for params in asked.modules.values()):
         # No rule can be read then. That is one error of the task, and no finding about the node.
         errors = _errors_in(response)
         if errors:
             raise NetfilterError(errors[0])
-    return pack(response)
+    return pack({**response, TRACEBACKS: sorted(tracebacks)} if tracebacks else response)
 
 
 def _errors_in(response: AuditResponse) -> list[str]:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import traceback
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import Any, NamedTuple, Union
 
 from ..cluster.workloads import Pod
@@ -28,6 +29,7 @@ CHECK_FAILED = Code("check-failed", ERROR, "a check has crashed, so it may have 
                     "Report this defect of the collection, with the archive of metal.nodenet.collect")
 #: A part of the node state, or one for each address family.
 Need = Union[Part[Any], Mapping[str, Part[Any]]]
+_traceback_receivers: list[Callable[[str], None]] = []
 
 
 class Sender(NamedTuple):
@@ -112,10 +114,23 @@ class Check(NamedTuple):
     replaced_by: Sequence[Code] = ()
 
 
+@contextmanager
+def tracebacks_to(receive: Callable[[str], None]) -> Iterator[None]:
+    """Pass the traceback of each check that crashes to a function. A finding has only the last line of it."""
+    _traceback_receivers.append(receive)
+    try:
+        yield
+    finally:
+        _traceback_receivers.pop()
+
+
 def failure_of(text: str, error: Exception) -> Cause:
     """Return the cause for an exception of a check. Only ``NetfilterError`` is expected: a part cannot be read."""
     if isinstance(error, NetfilterError):
         return Cause(NOT_DIAGNOSED, f"{text}: {reason_of(error)}", outcome=Status.UNKNOWN)
+    frames = "".join(traceback.format_tb(error.__traceback__))
+    for receive in _traceback_receivers[-1:]:
+        receive(f"{text}. Traceback (most recent call last):\n{frames}{reason_of(error)}")
     frame = traceback.extract_tb(error.__traceback__)[-1]
     place = f"{frame.filename.rpartition('/')[2]}, line {frame.lineno}"
     return Cause(CHECK_FAILED, f"{text}: {reason_of(error)} ({place})", outcome=Status.UNKNOWN)

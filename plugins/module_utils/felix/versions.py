@@ -62,6 +62,8 @@ class CalicoVersion(NamedTuple):
     auto_uses_nftables_mask: bool
     #: nftables: Felix writes a colon before the ports of ``masquerade``.
     masquerade_colon: bool
+    #: The set of all hosts has the address in the status of a Node that lacks Calico's annotation.
+    hosts_from_status: bool
 
     def no_endpoint_mark(self, mark_mask: int, wireguard: bool = False) -> Mark:
         """Return the mark of packets that come from no Calico endpoint: the lowest endpoint bit.
@@ -95,6 +97,7 @@ def calico_version(text: str) -> CalicoVersion:
         follows_kube_proxy=minor >= 32,
         auto_uses_nftables_mask=minor >= 33,
         masquerade_colon=_has(release, _MASQUERADE_COLON),
+        hosts_from_status=minor not in (31, 32),
     )
 
 

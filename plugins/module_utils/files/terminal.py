@@ -14,7 +14,17 @@ PROMPT = (_COLOURS + r"(?:\([\w.-]{1,80}\) )?(?:\$|❯|PS [^>\n]{1,200}>|(?:ba)?
 MESSAGE = (r"(?:sudo: |\[sudo\] |Warning: |WARNING: |[IWE]\d{4} \d\d:\d\d:\d\d|Last login: |Script (?:started|done) "
            r"|(?:Shared c|C)onnection (?:to \S{1,300} )?closed|Defaulted container |Unable to use a TTY|```"
            r"|Pseudo-terminal will not )[^\n]*|logout|exit")
-is_terminal_line = re.compile(f"{PROMPT}|{MESSAGE}").fullmatch
+#: The beginning of a command that lists a part of a node. Rules of nft and errors of the tools have other second words.
+LIST_COMMAND = (
+    r"(?:/[a-z/]{1,20}/)?(?:(?:ip|bridge)(?: +-[\w=-]{1,20}(?: +inet6?)?| +-n(?:etns)? +\w\S{0,80}){0,8} +"
+    r"(?:a(?:d|dd|ddr|ddress)?|l(?:i|ink)?|r(?:o|oute|u|ule)?|n(?:e|ei|eigh|eighbou?r|exthop|etns)?|fdb)"
+    r"|(?:ip6?tables(?:-nft|-legacy)?|ipvsadm)(?:-save)?(?= +[-|>2&]|[;'\"]| *$)|nft(?: +-[\w-]{1,20}){0,8} +list"
+    r"|ipset +(?:list|save|-[LS])|sysctl|wg(?: +show| *$))(?=[ ;|'\"]|$)")
+_BARE_COMMAND = (r"(?:[#%>+] ?)?(?:(?:sudo|ssh|kubectl|docker) (?:[^\n]{0,200}?[ '\"])??)?"
+                 rf"{LIST_COMMAND}[^\n]*")
+is_bare_command = re.compile(_BARE_COMMAND).fullmatch
+is_command_line = re.compile(f"{PROMPT}|{_BARE_COMMAND}").fullmatch
+is_terminal_line = re.compile(f"{PROMPT}|{MESSAGE}|{_BARE_COMMAND}").fullmatch
 _SHOWN = 5
 
 

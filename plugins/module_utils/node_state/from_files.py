@@ -14,7 +14,7 @@ from itertools import combinations
 from typing import Any, TypeVar
 
 from ..files.content import NO_MEMORY, IncompleteOutput, InputError, InputFile, check_not_redacted, read_text
-from ..files.terminal import is_terminal_line, skipped_note
+from ..files.terminal import is_bare_command, is_terminal_line, skipped_note
 from ..messages import one_line, short_repr
 from ..netfilter.errors import BackendError, SaveFormatError
 from ..netfilter.kernel.backend import IptablesTools
@@ -22,6 +22,8 @@ from ..netfilter.kernel.iptables import BACKENDS, LEGACY, NFT, base_name
 from ..netfilter.model import FAMILIES, CurrentSet
 from ..netfilter.nftables.model import NFT_FAMILIES
 from ..netfilter.rules.save_format import Dump
+from ..netfilter.saved.commands import ListCommand, commands_in
+from ..netfilter.saved.ip_json import SavedListing
 from ..netfilter.saved.iptables import read_iptables
 from ..netfilter.saved.native_tables import with_missing_tables, with_placeholders
 from ..netfilter.saved.tools import NEEDED_TABLES, SavedRules, saved_tools
@@ -29,7 +31,7 @@ from .part import Part, SavedFile
 from .parts.host import HOSTNAME
 from .parts.network import NETWORK
 from .parts.nft_tables import RULESET_FILE
-from .saved_names import COMMANDS, ENDING, FILES, IPSETS, UNKNOWN, NodeFiles, find_node_files
+from .saved_names import COMMANDS, ENDING, FILES, IPSETS, UNKNOWN, NodeFiles, find_node_files, split_name
 from .saved_network import NETWORK_FILES, NETWORK_PARTS, SavedNetwork
 from .state import NodeState
 
@@ -54,11 +56,27 @@ class SavedState(NodeState):
         files = find_node_files(path) if files is None else files
         self._files = {suffix: self._without_copies(of_suffix) for suffix, of_suffix in files.items()
                        if suffix != UNKNOWN}
+        #: For each saved ``nft list``, whether it has listed all tables.
+        self._nft_is_whole: list[bool] = []
+        self._warn_about_names()
         self._unknown = ""
         if UNKNOWN in files:
             self._unknown = f"These files were not read: {_names(files[UNKNOWN])}"
             self.warnings.append(f"{self._unknown}. Each file must have the output of one command, and a name such as "
                                  f"{self.hostname()}.iptables-save or {self.hostname()}.ip-route.txt")
+
+    def _warn_about_names(self) -> None:
+        for suffix, files in self._files.items():
+            for file in files:
+                name = split_name(os.path.basename(file.title))
+                if name and not self.bundle and suffix in COMMANDS and name.contradicts(suffix):
+                    command = re.sub(r" -[dj]| show table all", "", COMMANDS[suffix])
+                    self.warnings.append(f"{_names([file])} is named after another command, but has the output of "
+                                         f"{command}, and is read as that")
+
+    def has_only_some_nft_tables(self) -> bool:
+        """Return whether command lines show that single tables of nftables were saved."""
+        return bool(self._listings()) and not any(self._nft_is_whole)
 
     def has_file(self, suffix: str) -> bool:
         """Return whether a file was saved, even an empty one, and was not skipped."""
@@ -87,6 +105,8 @@ class SavedState(NodeState):
             if any(dump.has_chain(("KUBE-SERVICES",)) for dump in self.dumps(family).values()):
                 return RULESET_FILE.suffix in self.damaged_files()
             return RULESET_FILE.suffix in self.skipped_files
+        if self.has_only_some_nft_tables():
+            return f"{NFT_FAMILIES[family]} kube-proxy" not in self._listings()
         return not has_listing
 
     def lacking_network_commands(self, family: str) -> list[str]:
@@ -110,9 +130,18 @@ class SavedState(NodeState):
         files = [file for saved in NETWORK_FILES if self.has_file(saved.suffix) for file in self._files[saved.suffix]]
         self.warnings.append(f"{text}. These files were read: {_names(files)}")
 
+    def _network_facts(self) -> dict[str, Any]:
+        facts = self._network.facts(self._warn_about_network)
+        if unused := self._network.unused_files:
+            self.warnings.append(
+                f"Output that may be partial is not used, in: {one_line(', '.join(unused))}. Save one command in each "
+                "file, without -br and filters. If the output has a whole table or link, write its command in the "
+                "first line")
+        return facts
+
     def _load(self, part: Part[Any]) -> None:
         if part in NETWORK_PARTS:
-            self.facts.update(self._once("network", lambda: self._network.facts(self._warn_about_network)))
+            self.facts.update(self._once("network", self._network_facts))
         with suppress(BackendError):
             if part.files and (value := part.from_files(*map(self._content, part.files))) is not None:
                 self.facts.setdefault(part.key, value)
@@ -170,12 +199,12 @@ class SavedState(NodeState):
 
     def _content(self, saved: SavedFile) -> Any:
         def read() -> Any:
-            contents = [content for file in self._files.get(saved.suffix, ())
+            contents = [self._with_origin(content, file) for file in self._files.get(saved.suffix, ())
                         if (content := self._read(file, saved.suffix, saved.parse)) is not None]
             if not contents:
                 raise self._missing(saved.suffix)
             # The files of a bundle are from one moment.
-            if not self.bundle and any(_overlap(*pair) for pair in combinations(contents, 2)):
+            if not self.bundle and any(_overlap(*pair) for pair in combinations(map(_unfiltered, contents), 2)):
                 self.warnings.append(f"These files have different output of {saved.command}, and were combined: "
                                      f"{_names(self._files[saved.suffix])}. If they were saved at different times, "
                                      "keep only one")
@@ -185,17 +214,38 @@ class SavedState(NodeState):
 
         return self._once(("file", saved.suffix), read)
 
+    def _with_origin(self, content: Any, file: InputFile) -> Any:
+        """Add to the listings of ``ip`` and ``bridge`` what the name of their file tells."""
+        if not _has_listings(content):
+            return content
+        title = os.path.basename(file.title)
+        name = split_name(title)
+        command = ListCommand("", selector=name.selector) if name and name.selector else None
+        is_documented = name is not None and name.suffix != UNKNOWN
+        return [listing._replace(command=listing.command or command, title=title,
+                                 is_scripted=bool(self.bundle) or (is_documented and listing.is_json))
+                for listing in content]
+
+    def _parse(self, text: str, suffix: str, parse: Callable[[str, list[int]], _Value]) -> tuple[_Value, list[int]]:
+        """Return the content of a file, and the lines with prompts and messages. Raises ``InputError``."""
+        check_not_redacted(text)
+        commands = [] if suffix.startswith(("ip-", "ip6-", "bridge-")) else commands_in(text)
+        if any(command.hides_rules for command in commands):
+            raise IncompleteOutput("is partial, because its command line has a filter")
+        skipped: list[int] = []
+        content = parse(text, skipped)
+        if suffix == RULESET_FILE.suffix:
+            self._nft_is_whole += [command.selector == ("ruleset",) for command in commands] or [True]
+        lines = text.split("\n") if skipped else []
+        for number in skipped:
+            if not content and not is_terminal_line(lines[number - 1].strip()):
+                raise InputError(f"not a line of {COMMANDS[suffix]}: {short_repr(lines[number - 1])}", number)
+        return content, [number for number in skipped if not is_bare_command("".join(lines[number - 1:number]).strip())]
+
     def _read(self, file: InputFile, suffix: str, parse: Callable[[str, list[int]], _Value]) -> _Value | None:
         """Return the parsed file. Return None if it is skipped."""
-        skipped: list[int] = []
         try:
-            text = read_text(file.path)
-            check_not_redacted(text)
-            content = parse(text, skipped)
-            lines = [] if content else text.split("\n")
-            for number in skipped if lines else ():
-                if not is_terminal_line(lines[number - 1].strip()):
-                    raise InputError(f"not a line of {COMMANDS[suffix]}: {short_repr(lines[number - 1])}", number)
+            content, skipped = self._parse(read_text(file.path), suffix, parse)
         except (InputError, MemoryError) as error:
             message = f"{file.title} {str(error) or NO_MEMORY}. {self._advice(suffix)}"
             if not self._skips_bad_files:
@@ -227,6 +277,18 @@ def unsaved_tables(node: NodeState, family: str) -> list[str]:
         return [name for tool in node.tools(family).by_backend.values() for name in tool.unsaved_tables]
     except BackendError:
         return []
+
+
+def _has_listings(content: object) -> bool:
+    return isinstance(content, list) and any(isinstance(item, SavedListing) for item in content[:1])
+
+
+def _unfiltered(content: Any) -> Any:
+    """Return the entries of a parsed file, without those of a command that has selected some."""
+    if not _has_listings(content):
+        return content
+    return [entry for listing in content if not listing.command or listing.command.selector in ((), ("table", "all"))
+            for entry in listing.entries or ()]
 
 
 def _overlap(first: Iterable[object], second: Iterable[object]) -> bool:

@@ -19,8 +19,8 @@ from ..netfilter.kernel.routes import LINK_SYSCTLS, LOCAL_TABLE, MAIN_TABLE, MOS
 from ..netfilter.model import FAMILIES, IPV4, IPV6
 from ..netfilter.rules.addresses import parse_address
 from ..netfilter.saved import ip_text
-from ..netfilter.saved.ip_json import Entry, read_entries
-from ..netfilter.saved.links import SavedLink, saved_fdb_entry, saved_link, saved_neighbour, saved_port
+from ..netfilter.saved.ip_json import Entry, read_listings
+from ..netfilter.saved.links import has_all_links, saved_fdb_entry, saved_link, saved_neighbour, saved_port
 from ..netfilter.saved.routes import resolved, saved_hop_object, saved_route, saved_rule
 from .part import SavedFile
 from .parts.addresses import ADDR_FILE, ADDRESSES, BROADCAST_ROUTES, INTERFACES, LOCAL_ROUTES
@@ -28,10 +28,11 @@ from .parts.neighbours import FDB, NEIGHBOURS, bounded
 from .parts.network import NETWORK, SYSCTLS, Network
 from .parts.sysctls import SYSCTL_FILE
 from .saved_links import addresses_in, local_routes, merged_links, with_likely_kinds
+from .saved_listings import USUAL_TABLES, ListingSelection
 
 
 def _file(name: str, command: str, convert: Callable[[Entry], object], form: ip_text.TextForm) -> SavedFile:
-    return SavedFile(f"{name}.json", command, partial(read_entries, convert=convert, form=form))
+    return SavedFile(f"{name}.json", command, partial(read_listings, convert=convert, form=form))
 
 
 _LINKS = _file("ip-link", "ip -d -j link", saved_link, ip_text.LINKS)
@@ -50,23 +51,30 @@ NETWORK_PARTS = (NETWORK, NEIGHBOURS, FDB, INTERFACES, ADDRESSES, LOCAL_ROUTES, 
 _PASSING = {**{f"net.ipv4.conf.all.{name}": "1" for name in LINK_SYSCTLS}, "net.ipv4.conf.all.rp_filter": "0",
             "net.ipv6.conf.all.forwarding": "1", "net.bridge.bridge-nf-call-iptables": "1",
             "net.bridge.bridge-nf-call-ip6tables": "1"}
-#: The tables of the rules that each node has.
-_USUAL_TABLES = {LOCAL_TABLE, MAIN_TABLE, 253}
 
 
 class SavedNetwork:
     """``content`` parses a file, or raises ``BackendError``."""
 
     def __init__(self, content: Callable[[SavedFile], Any]) -> None:
-        self._saved = saved = {file: _optional(content, file) for file in NETWORK_FILES}
-        self._is_empty = all(entries is None for entries in saved.values())
+        self._saved = saved = {file: _optional(content, file) or () for file in NETWORK_FILES}
         self._sysctls: Mapping[str, str] = _optional(content, SYSCTL_FILE) or {}
-        self._of_link: Sequence[SavedLink] = saved[_LINKS] or ()
-        self._of_address: Sequence[SavedLink] = saved[_ADDRESSES] or _optional(content, ADDR_FILE) or ()
-        self._rules = {family: saved[file] or [] for family, file in _RULES.items()}
-        objects = {hop.number: hop for hop in saved[_HOPS] or ()}
-        self._routes = {family: list(dict.fromkeys(resolved(route, objects) for route in saved[_ROUTES] or ()
-                                                   if route.family == family)) for family in FAMILIES}
+        self._selection = selection = ListingSelection()
+        self._of_link, self._of_address = selection.links(saved[_LINKS]), selection.links(saved[_ADDRESSES])
+        if not has_all_links(self._of_address):
+            self._of_address += selection.links(_optional(content, ADDR_FILE) or ())
+        self._listed_links = merged_links(self._of_link, self._of_address, selection.any_entries(saved[_PORTS]))
+        self._rules = {family: selection.rules(saved[file], family) for family, file in _RULES.items()}
+        objects = {hop.number: hop for hop in selection.any_entries(saved[_HOPS])}
+        routes = selection.routes(saved[_ROUTES], self._listed_links)
+        self._routes = {
+            family: list(dict.fromkeys(resolved(route, objects) for route in routes if route.family == family))
+            for family in FAMILIES}
+
+    @property
+    def unused_files(self) -> list[str]:
+        """The names of the files with a partial listing that :meth:`facts` has left out."""
+        return sorted(self._selection.unused)
 
     @cached_property
     def lacking_files(self) -> list[SavedFile]:
@@ -75,10 +83,10 @@ class SavedNetwork:
 
     def lacking_for(self, families: Sequence[str]) -> list[SavedFile]:
         """Return the files without which a trace in these families could miss a drop."""
-        entries = [*self._of_link, *self._of_address]
+        entries = [entry for entry in (*self._of_link, *self._of_address) if not entry.is_selected]
         is_complete = {
             _LINKS: any(entry.name == "lo" and entry.has_details for entry in entries),
-            _ADDRESSES: {"lo"} < {entry.name for entry in self._of_address if entry.has_addresses},
+            _ADDRESSES: self._has_all_addresses(),
             _ROUTES: all(map(self._has_all_tables, families)),
             _RULES[IPV4]: bool(self._rules[IPV4]),
             # Only in a complete list does a missing net.bridge mean that br_netfilter is not loaded.
@@ -88,18 +96,29 @@ class SavedNetwork:
 
     def facts(self, warn: Callable[[str], None]) -> dict[str, Any]:
         """Return the parts that the files have, by key."""
-        facts: dict[str, Any] = {key: entries for key, file in _ENTRIES.items() if self._saved[file] is not None
-                                 and (entries := bounded(set(self._saved[file]))) is not None}
-        if self._is_empty:
-            return facts
-        lacking, network = self.lacking_files, self._network()
-        has_links = {"lo"} < {entry.name for entry in (*self._of_link, *self._of_address) if entry.is_of_whole_list}
+        if not any(self._saved.values()):
+            return {}
+        facts, lacking, network = self._entry_facts(), self.lacking_files, self._network()
+        has_links = has_all_links([*self._of_link, *self._of_address])
         is_usable = not lacking or (has_links and any(network.routes.values()))
         if lacking:
             warn(f"Routes and links are {'checked only in part' if is_usable else 'not checked'}, because the saved "
                  "files lack the complete output of: "
                  + "; ".join(f"{file.command} (NODE.{file.suffix})" for file in lacking))
         return {**facts, NETWORK.key: network._asdict(), **self._address_facts(network)} if is_usable else facts
+
+    def _entry_facts(self) -> dict[str, Any]:
+        tunnels = {(name, family) for family, routes in self._routes.items() for route in routes
+                   for gateway, name in route.next_hops if gateway and self._links[name].kind == "vxlan"}
+        facts = {}
+        for key, file in _ENTRIES.items():
+            listed = self._selection.tunnel_entries(self._saved[file], tunnels)
+            if listed is not None and (entries := bounded(set(listed))) is not None:
+                facts[key] = entries
+        return facts
+
+    def _has_all_addresses(self) -> bool:
+        return {"lo"} < {entry.name for entry in self._of_address if entry.has_addresses and not entry.is_selected}
 
     def _tables(self, family: str) -> set[int]:
         return {route.table for route in self._routes[family]}
@@ -111,12 +130,12 @@ class SavedNetwork:
     @cached_property
     def _links(self) -> dict[str, Link]:
         lacking, routes = self.lacking_files, [*self._routes[IPV4], *self._routes[IPV6]]
-        links = merged_links(self._of_link, self._of_address, self._saved[_PORTS] or ())
+        links = dict(self._listed_links)
         if _ADDRESSES in lacking:
             addresses = addresses_in(routes)
             links = {name: link._replace(addresses=addresses.get(name, [])) for name, link in links.items()}
         if _LINKS in lacking:
-            links = with_likely_kinds(links, routes, self._saved[_ENTRIES[FDB.key]] or ())
+            links = with_likely_kinds(links, routes, self._selection.any_entries(self._saved[_ENTRIES[FDB.key]]))
         # The files are not saved at the same instant, and pods come and go.
         for route in routes:
             for name in route.interfaces:
@@ -150,17 +169,18 @@ class SavedNetwork:
             return _ROUTES
         if not has_addresses:
             return _ADDRESSES
-        if not self._rules[family] and self._tables(family) - _USUAL_TABLES:
+        if not self._rules[family] and self._tables(family) - USUAL_TABLES:
             return _RULES[family]
         return None if f"net.{family}.conf.all.forwarding" in sysctls else SYSCTL_FILE
 
     def _main_table_suffices(self, family: str) -> bool:
-        """Return whether a plain ``ip route`` is whole, and nothing points to other tables."""
+        """Return whether a plain ``ip route`` is whole, and nothing points to tables that were not saved."""
         routes = [route for route in self._routes[family] if route.table == MAIN_TABLE]
         if len(routes) < 2 or not any(route.network.endswith("/0") for route in routes):
             return False
         if self._rules[family]:
-            return all(rule["table"] in _USUAL_TABLES for rule in self._rules[family] if rule["action"] == "lookup")
+            known = USUAL_TABLES | self._tables(family)
+            return all(rule["table"] in known for rule in self._rules[family] if rule["action"] == "lookup")
         # VPNs and VRFs usually have a table of their own.
         routed = {name for route in routes for name in route.interfaces}
         return not any(link.kind in ("tun", "wireguard", "vrf") and link.up and name not in routed

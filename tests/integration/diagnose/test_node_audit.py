@@ -20,6 +20,8 @@ from ansible_collections.metal.nodenet.plugins.module_utils.commands.node_audit 
     pack,
     unpack,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis import diagnosis
+from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.check import Check
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, node_audit
 from support.audits import audit_saved, changes_between, with_changes
 from support.builders import service
@@ -70,6 +72,16 @@ def test_all_modules_share_one_read(nft_node, shims):
     found = ask(nft_node, request(objects("10.244.1.5"), ARGUMENTS), environment=shims.environment)["modules"]
     assert [name for name, result in found.items() if result["changed"]] == list(ARGUMENTS)
     assert [line.strip() for line in shims.log("calls") if "version" not in line] == ["save"]
+
+
+def test_a_node_returns_the_traceback_of_a_crashed_check(nft_node, monkeypatch):
+    def crashing_check(_context, _mode):
+        return {}["key"]
+
+    assert "tracebacks" not in ask(nft_node, request(objects("10.244.1.5")))
+    monkeypatch.setattr(diagnosis, "CHECKS", (Check("luck", of_node=crashing_check),))
+    [traceback] = ask(nft_node, request(objects("10.244.1.5")))["tracebacks"]
+    assert "diagnosis.py" in traceback and "in crashing_check" in traceback and traceback.endswith("KeyError: 'key'")
 
 
 def test_old_endpoints_are_stale_since_the_last_sync_of_any_family(proxy_node, apply, tmp_path):

@@ -159,7 +159,7 @@ def test_other_options_give_the_same(host, complete, tmp_path, changed):
 
 
 @pytest.mark.parametrize("form", [
-    lambda text: f"root@node:~# ip -j link\n{text}root@node:~# \n".encode(), lambda text: text.encode("utf-8-sig"),
+    lambda text: f"root@node:~# cat saved\n{text}root@node:~# \n".encode(), lambda text: text.encode("utf-8-sig"),
     lambda text: text.replace("\n", "\r\n").encode("utf-16"), lambda text: gzip.compress(text.encode())])
 def test_files_as_people_save_them(complete, path, form):
     for file in (Path(f"{path}.{file.suffix}") for file in NETWORK_FILES):
@@ -249,7 +249,7 @@ def edit(path, change):
 
 
 def test_a_table_with_a_name_is_looked_up(path):
-    edit(f"{path}.ip-rule.json", lambda _rules: [{"priority": 0, "src": "all", "table": "vpn"}])
+    edit(f"{path}.ip-rule.json", lambda rules: [{"priority": 0, "src": "all", "table": "vpn"}, *rules[-2:]])
     edit(f"{path}.ip-route.json", lambda routes: [*routes, {"type": "prohibit", "dst": "default", "table": "vpn"}])
     state = SavedState(path)
     assert table_name(state.read(NETWORK).routes["ipv4"][-1].table) == "vpn"

@@ -120,6 +120,17 @@ def test_f096_excluded_hosts_are_in_a_set(kube_node: Node) -> None:
     assert sets(kube_node) == []
 
 
+@pytest.mark.sampled(every=6)
+@pytest.mark.parametrize("exclusive", [True, False])
+@pytest.mark.parametrize(("version", "from_status"), [("3.31", []), ("3.32.1", []), ("3.33", ["192.0.2.12"])])
+def test_the_version_decides_about_a_node_without_annotation(kube_node: Node, version, from_status, exclusive) -> None:
+    hosts = [{"apiVersion": "v1", "kind": "Node", "metadata": {"name": f"node{number}"},
+              "status": {"addresses": [{"type": "InternalIP", "address": f"192.0.2.1{number}"}]}} for number in (1, 2)]
+    hosts[0]["metadata"]["annotations"] = {"projectcalico.org/IPv4Address": "192.0.2.1/24"}
+    run(kube_node, FOUR, exclusions="pools_and_hosts", hosts=hosts, calico_version=version, exclusive=exclusive)
+    assert sorted(members(kube_node, "cali40all-hosts-net")) == ["192.0.2.1", *from_status]
+
+
 @pytest.mark.slow
 def test_allow_empty_accepts_no_pools(kube_node: Node) -> None:
     prepare(kube_node, calico_masq, pools=[FOUR])

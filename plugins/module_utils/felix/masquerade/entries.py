@@ -36,7 +36,7 @@ def _read(options: MasqueradeOptions, objects: Sequence[Any], warnings: list[str
     by_kind = objects_by_kind(objects, ("IPPool", "Node"))
     pools, pool_warnings = read_pools(options.pools or by_kind["IPPool"])
     nodes = by_kind["Node"] if options.exclusions == POOLS_AND_HOSTS else []
-    hosts, host_warnings = read_hosts(options.hosts or nodes)
+    hosts, host_warnings = read_hosts(options.hosts or nodes, from_status=options.version.hosts_from_status)
     warnings += [*inline_mistakes("pools", options.pools or ()), *inline_mistakes("hosts", options.hosts),
                  *pool_warnings, *host_warnings]
     return Contents({pool.network.text: [_item(pool)] for pool in pools}, {"hosts": [host.text for host in hosts]})

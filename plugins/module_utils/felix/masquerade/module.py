@@ -49,7 +49,7 @@ def read_manager(options: MasqueradeOptions, objects: Sequence[Any] | None, cont
     pools, pool_warnings = read_pools(pool_objects)
     if not pools:
         refuse_loss(options, context, "pools", (), ("IPPool",), Sign(names.NAT_OUTGOING), _NO_MASQUERADING)
-    hosts, host_warnings = read_hosts(host_objects)
+    hosts, host_warnings = read_hosts(host_objects, from_status=options.version.hosts_from_status)
     warnings += [*inline_mistakes("pools", options.pools or ()), *inline_mistakes("hosts", options.hosts)]
     if pools and all(raw.keys() == {"cidr"} for raw in pool_objects):
         warnings.append("pools[0]: masquerade is not set in any pool, so nothing is masqueraded. Did you mean "

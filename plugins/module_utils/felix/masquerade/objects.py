@@ -15,11 +15,12 @@ from ..fields import network_of, read_address, read_network, read_object
 _ANNOTATIONS = {IPV4: "projectcalico.org/IPv4Address", IPV6: "projectcalico.org/IPv6Address"}
 
 
-def read_hosts(raws: Iterable[object], option: str = "hosts") -> tuple[list[Network], list[str]]:
+def read_hosts(raws: Iterable[object], option: str = "hosts",
+               from_status: bool = True) -> tuple[list[Network], list[str]]:
     """Return the networks of a list of addresses, CIDRs and Node objects, without duplicates, and warnings.
 
     ``option``: the name of the list, for messages. A Node has one address per family, the one that Calico uses. Other
-    kinds are ignored. Raises :class:`ObjectError`.
+    kinds are ignored. ``from_status``: see ``CalicoVersion.hosts_from_status``. Raises :class:`ObjectError`.
     """
     warnings: list[str] = []
     networks: list[Network] = []
@@ -33,15 +34,23 @@ def read_hosts(raws: Iterable[object], option: str = "hosts") -> tuple[list[Netw
         else:
             for _place, item in flatten_lists(place, [raw]):
                 node = read_object(place, item, ("Node",), warnings)
-                networks += _addresses(node) if node else []
+                networks += _addresses(node, from_status) if node else []
     by_text = {network.text: network for network in networks}
     return [by_text[text] for text in sorted(by_text)], list(dict.fromkeys(warnings))
 
 
-def _addresses(node: KubernetesObject) -> list[Network]:
-    found = [_from_annotation(node, family) or _from_status(node, family) for family in FAMILIES]
-    networks = [network for network in found if network]
-    if not networks:
+def _addresses(node: KubernetesObject, from_status: bool) -> list[Network]:
+    networks = []
+    for family in FAMILIES:
+        network = _from_annotation(node, family)
+        if network is None and from_status:
+            network = _from_status(node, family)
+        if network:
+            networks.append(network)
+    if not networks and not from_status:
+        node.warn(f"metadata.annotations[{_ANNOTATIONS[IPV4]}]", node.annotations.get(_ANNOTATIONS[IPV4]),
+                  "is not a CIDR. This version of Calico uses no other address, so packets to the host are masqueraded")
+    elif not networks:
         node.warn("status.addresses", node.mapping(node.raw, "status", "status").get("addresses"),
                   "has no address of the host, so packets to it are masqueraded")
     return networks

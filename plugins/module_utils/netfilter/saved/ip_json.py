@@ -9,14 +9,14 @@ import ipaddress
 import json
 import re
 from collections.abc import Callable, Iterator
-from typing import Any, TypeVar
+from typing import Any, NamedTuple
 
-from ...files.content import InputError
+from ...files.content import IncompleteOutput, InputError
 from ...files.terminal import is_terminal_line
 from ...messages import short_repr
+from .commands import ListCommand, split_outputs
 from .ip_text import TextForm, plain_text, text_entries
 
-_Value = TypeVar("_Value")
 _start = re.compile(r"[ \t]*\[\s*[{\]]").match
 _has_json = re.compile(r"(?m)^[ \t]*\[\s*[{\]]").search
 
@@ -107,32 +107,59 @@ def _without_zones(text: str) -> str:
     return text
 
 
-def read_entries(text: str, skipped: list[int], convert: Callable[[Entry], _Value | None],
-                 form: TextForm) -> list[_Value] | None:
-    """Return the converted entries, also of several outputs in one file; None if the file has no output.
+class SavedListing(NamedTuple):
+    """The output of one command of ``ip`` or ``bridge``."""
+
+    #: None if neither a command line nor the name of the file tells it.
+    command: ListCommand | None
+    #: None if the output is not evaluated: it is that of another command, or has passed a filter such as ``head``.
+    entries: list[Any] | None
+    is_json: bool = False
+    #: The name of the file, for messages.
+    title: str = ""
+    #: It is from a support bundle, or has the name and the form that the script in the manual gives it.
+    is_scripted: bool = False
+
+
+def read_listings(text: str, skipped: list[int], convert: Callable[[Entry], object],
+                  form: TextForm) -> list[SavedListing] | None:
+    """Return the converted entries of each output in a file; None if it has no output.
 
     ``form``: the output without ``-j``. ``skipped`` receives the lines with prompts. Raises ``InputError``.
     """
-    text = plain_text(text)
-    if not _has_json(text):
-        values = [convert(Entry(fields, f"line {number}")) for number, fields in text_entries(text, skipped, form)]
-        return [value for value in values if value is not None] if values else None
-    outputs = list(_outputs(text, skipped))
-    entries = (Entry(fields, f"entry {number}") for output in outputs for number, fields in enumerate(output, 1)
-               if fields != {})
-    return [value for value in map(convert, entries) if value is not None] if outputs else None
+    listings = []
+    for output in split_outputs(plain_text(text)):
+        command, part = output.command, "\n".join(output.lines)
+        if command and not output.is_empty and not form.reads(command):
+            listings.append(SavedListing(command, None))
+        elif _has_json(part):
+            for objects in _outputs(part, skipped, output.first_line):
+                entries = [Entry(fields, f"entry {number}") for number, fields in enumerate(objects, 1) if fields != {}]
+                listings.append(SavedListing(command, _converted(entries, convert), is_json=True))
+        elif entries := [Entry(fields, f"line {number}")
+                         for number, fields in text_entries(part, skipped, form, output.first_line)]:
+            listings.append(SavedListing(command, _converted(entries, convert)))
+    return listings or None
 
 
-def _outputs(text: str, skipped: list[int]) -> Iterator[list[object]]:
+def _converted(entries: list[Entry], convert: Callable[[Entry], object]) -> list[Any] | None:
+    try:
+        return [value for value in map(convert, entries) if value is not None]
+    except IncompleteOutput:
+        return None
+
+
+def _outputs(text: str, skipped: list[int], first_line: int) -> Iterator[list[object]]:
     # A route with ``encap`` repeats keys such as ``dst``. The first one is that of the route.
     decoder = json.JSONDecoder(object_pairs_hook=lambda pairs: dict(reversed(pairs)))
-    position, number = 0, 1
+    position, number = 0, first_line
     while position < len(text):
         if _start(text, position):
             try:
                 output, end = decoder.raw_decode(text, text.index("[", position))
             except (ValueError, RecursionError) as error:
-                raise InputError("the JSON is damaged or cut off", getattr(error, "lineno", number)) from None
+                number = first_line - 1 + error.lineno if isinstance(error, json.JSONDecodeError) else number
+                raise InputError("the JSON is damaged or cut off", number) from None
             yield output
         else:
             end = text.find("\n", position) + 1 or len(text)

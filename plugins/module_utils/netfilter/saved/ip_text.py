@@ -13,11 +13,19 @@ from ...files.content import InputError
 from ...files.terminal import is_terminal_line
 from ...messages import short_repr
 from ..kernel.routes import ROUTE_TYPES, RULE_ACTIONS
+from .commands import ListCommand
 
 Fields = dict[str, Any]
 #: The words of each line of one entry.
 _Lines = Sequence[list[str]]
 _ADDRESS = r"(?:\d{1,3}(?:\.\d{1,3}){3}|[0-9a-f]{0,4}(?::[0-9a-f.]{0,15}){2,8})"
+_MAC = r"(?:[0-9a-f]{2}:){5,31}[0-9a-f]{2}"
+BRIEF_LINK = r"\S+ +(?:UP|DOWN|UNKNOWN|LOWERLAYERDOWN|DORMANT|NOTPRESENT|TESTING)\b"
+_NEIGHBOUR_STATES = ("PERMANENT", "NOARP", "REACHABLE", "STALE", "NONE", "INCOMPLETE", "DELAY", "PROBE", "FAILED")
+_BRIEF_NEIGHBOUR = rf"{_ADDRESS}(?: +(?!lladdr |via |src |dev )\S+)?(?: +(?:{_MAC}|{_ADDRESS}))?$"
+#: With ``show dev NAME``, an entry lacks its link. With ``-br``, it lacks the keywords and the state.
+_NEIGHBOUR = (rf"{_ADDRESS} +(?:dev \S+ +)?(?!dev |via )(?:lladdr |(?:[^A-Z]* )?(?<!table )(?<!proto )(?<!realm )"
+              rf"(?:{'|'.join(_NEIGHBOUR_STATES)}|proxy)(?: |$))|{_BRIEF_NEIGHBOUR}")
 _COLOUR = re.compile(r"\x1b\[[0-9;]{0,20}m")
 #: The options of a route that have a value, with their names in JSON.
 _ROUTE_FIELDS = {"via": "gateway", "proto": "protocol", "src": "prefsrc", "realm": "flow", "realms": "flow", **{
@@ -36,11 +44,19 @@ _NO_KIND = ("alias", "altname", "valid_lft", "vf")
 class TextForm(NamedTuple):
     """The output of one command."""
 
+    #: The values of ``ListCommand.subject`` that print it.
+    subjects: tuple[str, ...]
     #: Matches the first line of an entry.
     begins: Callable[[str], object]
     convert: Callable[[_Lines], Fields]
     #: Matches its further lines.
     continues: Callable[[str], object] = lambda _line: False
+
+    def reads(self, command: ListCommand) -> bool:
+        """Return whether the output of a command has whole entries of this form."""
+        # Each of these entries is one line that names its link.
+        selects_link = command.subject in ("ip-neigh", "bridge-fdb") and re.fullmatch(r"grep \w[\w.-]*", command.pipe)
+        return command.subject in self.subjects and (not command.pipe or bool(selects_link))
 
 
 def plain_text(text: str) -> str:
@@ -48,10 +64,10 @@ def plain_text(text: str) -> str:
     return _COLOUR.sub("", text).replace("\xa0", " ")
 
 
-def text_entries(text: str, skipped: list[int], form: TextForm) -> Iterator[tuple[int, Fields]]:
+def text_entries(text: str, skipped: list[int], form: TextForm, first_line: int) -> Iterator[tuple[int, Fields]]:
     """Yield line number and fields of each entry. ``skipped`` receives lines with prompts. Raises ``InputError``."""
     entries: list[tuple[int, list[list[str]]]] = []
-    for number, line in enumerate(map(str.strip, text.split("\n")), 1):
+    for number, line in enumerate(map(str.strip, text.split("\n")), first_line):
         if not line or line[0] == "#":
             continue
         if form.begins(line):
@@ -77,6 +93,8 @@ def _values(words: Sequence[str], *keys: str) -> Fields:
 
 def _link(lines: _Lines) -> Fields:
     head, *others = lines
+    if not head[0].endswith(":"):
+        return _brief_link(head)
     name, _at, parent = head[1].removesuffix(":").partition("@")
     fields: Fields = {"ifindex": head[0][:-1], "ifname": name}
     if re.fullmatch(r"if\d+", parent):
@@ -92,6 +110,14 @@ def _link(lines: _Lines) -> Fields:
     for words in others:
         _add_to_link(fields, words)
     return fields
+
+
+def _brief_link(words: list[str]) -> Fields:
+    fields = {"ifname": words[0].partition("@")[0], "operstate": words[1]}
+    if words[-1].startswith("<"):
+        return fields
+    addresses = re.findall(rf" ({_ADDRESS})(?: peer {_ADDRESS})?/(\d+)", " ".join(words))
+    return {**fields, "addr_info": [{"local": address, "prefixlen": length} for address, length in addresses]}
 
 
 def _add_to_link(fields: Fields, words: list[str]) -> None:
@@ -198,9 +224,12 @@ def _rule_option(key: str, value: str) -> Fields:
 
 def _neighbour(lines: _Lines) -> Fields:
     words = lines[0]
-    flags = {"extern_learn": None} if "extern_learn" in words else {}
-    return {"dst": words[0], **_values(words, "dev", "lladdr"), **flags,
-            "state": [word for word in words[3:] if word.isupper()]}
+    states = [word for word in words[1:] if word in _NEIGHBOUR_STATES]
+    if not states and re.match(_BRIEF_NEIGHBOUR, " ".join(words)):
+        return {"dst": words[0],
+                **{"lladdr" if re.fullmatch(f"{_MAC}|{_ADDRESS}", word) else "dev": word for word in words[1:]}}
+    flags = {flag: None for flag in ("extern_learn", "proxy") if flag in words}
+    return {"dst": words[0], **_values(words, "dev", "lladdr"), **flags, "state": states}
 
 
 def _fdb_entry(lines: _Lines) -> Fields:
@@ -209,13 +238,15 @@ def _fdb_entry(lines: _Lines) -> Fields:
             "viaIf": _values(words, "via").get("via", "")}
 
 
-ROUTES = TextForm(
-    re.compile(rf"(?:(?:{'|'.join(ROUTE_TYPES.values())}|\d) )?(?:default|{_ADDRESS}(?:/\d+)?)(?: +[a-z\\]|$)").match,
-    _route, re.compile(r"nexthop |nh_info |cache\b").match)
-HOP_OBJECTS = TextForm(re.compile(r"id \d+ ").match, _hop_object)
-RULES = TextForm(re.compile(r"\d+:\s+(?:not )?from ").match, _rule)
-NEIGHBOURS = TextForm(re.compile(rf"{_ADDRESS} dev \S+ (?:[^A-Z]* )?[A-Z]{{4}}").match, _neighbour)
-FDB = TextForm(re.compile(r"(?:[0-9a-f]{2}:){5,31}[0-9a-f]{2} dev ").match, _fdb_entry)
-_begins_link = re.compile(r"\d+: \S+(?:: <|\s+inet6? )").match
-LINKS = TextForm(_begins_link, _link, lambda line: not re.match(r"\d+:\s|\.\.\.|\[", line) and not ROUTES.begins(line))
-PORTS = TextForm(_begins_link, _port, re.compile(r"[a-z_]+ ").match)
+_begins_route = re.compile(rf"(?!{_MAC} |(?=\S+ (?!linkdown$))(?:{_NEIGHBOUR}))"
+                           rf"(?:(?:{'|'.join(ROUTE_TYPES.values())}|\d) )?"
+                           rf"(?:default|{_ADDRESS}(?:/\d+)?)(?: +[a-z\\]|$)").match
+ROUTES = TextForm(("ip-route",), _begins_route, _route, re.compile(r"nexthop |nh_info |cache\b").match)
+HOP_OBJECTS = TextForm(("ip-nexthop",), re.compile(r"id \d+ ").match, _hop_object)
+RULES = TextForm(("ip-rule",), re.compile(r"\d+:\s+(?:not )?from ").match, _rule)
+NEIGHBOURS = TextForm(("ip-neigh",), re.compile(_NEIGHBOUR).match, _neighbour)
+FDB = TextForm(("bridge-fdb",), re.compile(rf"{_MAC} +(?!lladdr )[a-z]").match, _fdb_entry)
+_LINK = r"\d+: \S+(?:: <|\s+inet6? )"
+LINKS = TextForm(("ip-link", "ip-addr"), re.compile(f"{_LINK}|(?!alias ){BRIEF_LINK}").match, _link,
+                 lambda line: not re.match(r"\d+:\s|\.\.\.|\[", line) and not ROUTES.begins(line))
+PORTS = TextForm(("bridge-link",), re.compile(_LINK).match, _port, re.compile(r"[a-z_]+ ").match)

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
+from ...files.content import IncompleteOutput
 from ..kernel.routes import (
     LOCAL_TABLE,
     MAIN_TABLE,
@@ -54,6 +55,7 @@ class HopObject(NamedTuple):
 def saved_route(entry: Entry) -> SavedRoute | None:
     """Convert an entry of ``ip -j route``, unless the kernel does not use it."""
     kind, is_default = _name(entry, "type", ROUTE_TYPES, "unicast"), entry.text("dst", None) == "default"
+    _check_not_looked_up(entry)
     if kind not in ROUTE_TYPES.values() or "dead" in entry.words("flags") or "cache" in entry:
         return None
     family = IPV6 if "pref" in entry or ":" in entry.text("dst") + entry.text("gateway") else IPV4
@@ -74,6 +76,11 @@ def saved_route(entry: Entry) -> SavedRoute | None:
     return SavedRoute(family, with_next_hops(route, hops))
 
 
+def _check_not_looked_up(entry: Entry) -> None:
+    if "uid" in entry or entry.text("from") == "::":
+        raise IncompleteOutput("is the output of ip route get")
+
+
 def saved_hop_object(entry: Entry) -> HopObject:
     """Convert an entry of ``ip -j nexthop``."""
     return HopObject(entry.number("id", None), _hop(entry), [member.number("id") for member in entry.parts("group")])
@@ -85,7 +92,7 @@ def resolved(saved: SavedRoute, objects: Mapping[int, HopObject]) -> Route:
         return saved.route
     numbers = [member for number in saved.hop_ids if number in objects
                for member in objects[number].members or [number]]
-    hops = [objects[number].hop for number in numbers if number in objects]
+    hops = [objects[number].hop for number in numbers] if objects.keys() >= set(numbers) else []
     return with_next_hops(saved.route._replace(others=() if hops else ("nhid",)), hops)
 
 
@@ -157,4 +164,11 @@ def _name(entry: Entry, key: str, names: Mapping[int, str], default: str) -> str
 def _table(entry: Entry, default: str) -> int:
     if isinstance(entry.fields.get("table"), int) or (name := entry.text("table", default)).isdigit():
         return entry.number("table")
+    return table_number(name)
+
+
+def table_number(name: str) -> int:
+    """Return the number that stands for a routing table in a command or in its output."""
+    if name.isdecimal():
+        return int(name)
     return _TABLES[name] if name in _TABLES else named_table(name)

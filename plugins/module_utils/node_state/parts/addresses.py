@@ -11,9 +11,9 @@ from typing import Any
 
 from ...netfilter.kernel import interfaces
 from ...netfilter.kernel.interfaces import LocalRoute
-from ...netfilter.saved.ip_json import read_entries
+from ...netfilter.saved.ip_json import SavedListing, read_listings
 from ...netfilter.saved.ip_text import LINKS
-from ...netfilter.saved.links import SavedLink, saved_link
+from ...netfilter.saved.links import has_all_links, links_in, saved_link
 from ..part import Part, SavedFile
 
 
@@ -21,20 +21,19 @@ def _routes(routes: Any) -> list[LocalRoute]:
     return [LocalRoute(*route) for route in routes]
 
 
-def _names(entries: Sequence[SavedLink]) -> list[str] | None:
-    """Return None if interfaces can be missing, as with ``-o``, ``-4`` or ``show NAME``."""
-    names = {entry.name for entry in entries if entry.is_of_whole_list}
-    return sorted(names) if {"lo"} < names else None
+def _names(listings: Sequence[SavedListing]) -> list[str] | None:
+    entries = links_in(listings)
+    return sorted({entry.name for entry in entries if entry.is_of_whole_list}) if has_all_links(entries) else None
 
 
-def _by_link(entries: Sequence[SavedLink]) -> dict[str, list[str]]:
+def _by_link(listings: Sequence[SavedListing]) -> dict[str, list[str]] | None:
     addresses: dict[str, list[str]] = {}
-    for entry in entries:
+    for entry in links_in(listings):
         addresses.setdefault(entry.name, []).extend(text.partition("/")[0] for text in entry.link.addresses)
-    return addresses
+    return addresses or None
 
 
-ADDR_FILE = SavedFile("ip-addr", "ip addr", partial(read_entries, convert=saved_link, form=LINKS))
+ADDR_FILE = SavedFile("ip-addr", "ip addr", partial(read_listings, convert=saved_link, form=LINKS))
 INTERFACES: Part[list[str]] = Part(
     "interfaces", "interfaces", read=lambda _node: sorted(interfaces.interfaces()), from_json=list, unknown=[],
     files=[ADDR_FILE], from_files=_names)

@@ -7,7 +7,9 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
-from ....module_utils.diagnosis.check import failure_of
+from ansible.utils.display import Display
+
+from ....module_utils.diagnosis.check import failure_of, tracebacks_to
 from ....module_utils.diagnosis.summary import Summary
 from ....module_utils.finding import Finding, merge_subjects
 from . import agents, egress, mtu, tunnel_ends
@@ -32,7 +34,8 @@ def findings_across(by_host: Mapping[str, Summary]) -> dict[str, list[Finding]]:
                     findings.setdefault(summaries.hosts[node], []).append(finding)
         except Exception as error:
             # A defect of one check must not hide the outage that another one finds.
-            failure = failure_of(f"{check.subject} could not be compared between the nodes", error).finding()
+            with tracebacks_to(Display().vvv):
+                failure = failure_of(f"{check.subject} could not be compared between the nodes", error).finding()
             for host in summaries.hosts.values():
                 findings.setdefault(host, []).append(failure)
     return {host: list(merge_subjects(of_host).values()) for host, of_host in findings.items()}

@@ -65,7 +65,7 @@ def _unsaved_rules(state: SavedState, family: str) -> list[str]:
         commands.append(f"{base_name(family)}-save")
     elif len(dumps) == 1 and legacy_advice(dumps[0], family):
         commands.append(f"{base_name(family)}-legacy-save")
-    if not state.has(NFT_TABLES):
+    if not state.has(NFT_TABLES) or state.has_only_some_nft_tables():
         commands.append(RULESET_FILE.command)
     return list(dict.fromkeys([*commands, *state.damaged_files(base_name(family))]))
 

@@ -62,7 +62,10 @@ def test_a_finding_decides_the_verdict_of_its_host_and_can_be_ignored(tmp_path):
 
 def test_a_failing_check_does_not_discard_the_others(tmp_path, monkeypatch):
     monkeypatch.setattr(all_checks, "CHECKS", (AcrossCheck("ratios", lambda _summaries: 1 / 0), *all_checks.CHECKS))
+    verbose = []
+    monkeypatch.setattr("ansible.utils.display.Display.vvv", lambda _display, text: verbose.append(text))
     findings = audit(tmp_path, a=2, b=1).hosts["b"].findings
+    assert "in findings_across" in verbose[0] and "ZeroDivisionError" in verbose[0]
     assert [finding.code for finding in findings] == ["check-failed", "no-route"]
     assert findings[0].evidence.startswith("ratios could not be compared")
 
