@@ -27,11 +27,10 @@ validation:
   anchors: warn
 exclude_docs: |
   *.dot
-# reference.md and upgrades.md link to these.
+# reference.md links to these.
 not_in_nav: |
   /modules/
   /plugins/
-  /early-builds.md
 nav:
   - Contents: README.md
   - Start:

@@ -3,6 +3,53 @@ ancestor: null
 releases:
   0.1.0:
     changes:
+      breaking_changes:
+        - Change windows (commit_guard, first build) - a guard that this build has armed
+          cannot roll back nftables mode. Confirm that run or roll it back before you
+          switch to that mode.
+        - Diagnosis (nftables_readiness, early builds) - run it again before you switch
+          modes. It now also finds sets that crash the nft of kube-proxy.
+        - Diagnosis (verify, early builds) - a node in IPVS mode can now differ instead
+          of being ``not compared``. So can a node whose service rules of another mode
+          or iptables backend lead to other endpoints.
+        - Diagnosis (verify, early builds) - allow its user the verb ``watch`` in addition
+          to ``list``. The verdict ``broken`` now fails the playbook. To fail only as
+          before, set ``nodenet_fail_on`` to ``[differs, failed]``.
+        - Diagnosis (verify, early builds) - with ``nodenet_saves``, a cluster without
+          Services or EndpointSlices now gives ``not compared`` instead of an error. To
+          fail in that case, add this verdict to ``nodenet_fail_on``.
+        - Follow (early builds) - metrics now have kube-proxy's label ``ip_family`` for
+          version 1.33 and later. Check your queries.
+        - Follow (early builds) - the documented commands left the administrator's key
+          in ``follow.kubeconfig``, readable by all users. Delete that file, and use the
+          playbook ``follow``, which gives nodes a token that can only read. If you manage
+          their rights yourself, apply ``rbac.yml`` again, because nftables mode now reads
+          ServiceCIDR objects.
+        - 'General - these steps are only for an upgrade from the two early builds of
+          0.1.0. You have one if your ``plan.json`` has ``"plan_format": 1``, or if the
+          files in ``/var/lib/nodenet/applied`` on a node have ``"version":1``. You have
+          the first build if these files also have the key ``witnesses``, or if the installed
+          collection has no module ``packet_trace``.'
+        - Input (cluster directories, early builds) - ``.txt`` files with objects and
+          files in UTF-16 are now read too. Remove old copies of exports from the directory.
+        - Input (kubeconfigs, early builds) - with several files in ``KUBECONFIG``, the
+          first current context now counts, as in kubectl, instead of the last one. Check
+          which cluster your jobs read.
+        - Modules (floating_ip, first build) - floating IPs of Pods were enabled by default,
+          and now follow Felix's setting ``floatingIPs``. A node that has them keeps them,
+          with a warning, until you set ``enabled`` (in roles, ``calico_nat_floating_ip_enabled``).
+          Without ``remember``, this holds only while no FelixConfiguration disables them.
+        - Modules (kube_nat_chains, early builds) - if you remove an option from a task,
+          the node no longer keeps its old value. Add options that you passed only once
+          to the inventory. Early builds did not record which options a task has set,
+          except the first build with ``remember``. So run the unchanged task once before
+          you remove an option, or set the option to the value that you want.
+        - Roles (persistence, first build) - if another early build installed its agent
+          on a node whose files have the key ``witnesses``, run the role ``persistence``
+          now. That agent restores nothing after a reboot.
+        - Roles (role node, early builds) - variables of the inner roles, such as ``kube_nat_refuse``
+          or ``kube_nat_cluster``, were ignored. They now have precedence over the ``node_``
+          variables. Remove those that you do not want.
       major_changes:
         - Change windows (plan, apply, rollback, remove) - show what a change does
           to connections, and apply it in batches. A node rolls itself back unless
@@ -38,7 +85,7 @@ releases:
       release_summary: Audits, explains and writes the iptables, ipset and nftables
         state of kube-proxy and Calico's Felix on bare-metal Kubernetes nodes, and
         audits IPVS mode. Several builds have this version number. This section describes
-        the last one, and ``docs/early-builds.md`` has the steps for the earlier ones.
+        the last one, and its porting guide has the steps for the earlier ones.
     fragments:
       - 0.1.0.yml
     modules:
@@ -149,7 +196,8 @@ releases:
         - General (playbooks) - if you split a job with ``--limit``, and a slice may
           have no host of ``nodenet_hosts``, set ``nodenet_slice=true``. Slices of
           AWX need no change.
-        - General - with a build of 0.1.0 other than the last one, also follow ``docs/early-builds.md``.
+        - General - with a build of 0.1.0 other than the last one, also follow the
+          porting guide of 0.1.0.
         - Modules (calico_masq, floating_ip, service_loop_block, calico_host_ips)
           - a node without Felix now follows ``nftablesMode`` of the FelixConfiguration
           if it is ``Enabled`` or ``Disabled``. Set ``dataplane=iptables`` to keep

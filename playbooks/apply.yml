@@ -1,8 +1,6 @@
 ---
-# Applies the desired state to all nodes: first to one canary node, then to the others in batches. On each node, a guard
-# (rollback timer) starts before rules change. The node keeps the new rules only if Ansible can connect to it again and
-# the probes in nodenet_probes succeed. Without nodenet_strict, probes and a plan are optional.
-# The run stops after the first batch with a failed node. It ends with a table of what happened on each node.
+# Applies the desired state to all nodes: first to one canary node, then to the others in batches.
+# A node that is not confirmed rolls back. See docs/runbook.md.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.apply -e nodenet_plan=.nodenet/plan.json
 #
@@ -18,8 +16,8 @@
 #   nodenet_planned_input           apply the cluster file of the plan, even if the cluster has changed since (default
 #                                   false)
 #   nodenet_refuse                  effects on connections that this run must not have, such as [dropped,
-#                                   unmasqueraded]. A node with such changes keeps its old rules. See the option refuse
-#                                   of metal.nodenet.kube_nat_chains. It adds to node_refuse and kube_nat_refuse
+#                                   unmasqueraded]. A node with such changes keeps its old rules. See docs/plans.md.
+#                                   It adds to node_refuse and kube_nat_refuse
 #   nodenet_serial                  sizes of the batches (default [1, "20%", "100%"]). In the inventory, the value of
 #                                   the first host counts. The other playbooks read it only from an extra variable (-e)
 #   nodenet_commit_confirm          use a guard (default true). Without it, a node keeps its new rules even if a probe

@@ -1,16 +1,13 @@
 ---
 # Merges the results of several runs of verify.yml, such as the slices of a job, into one table and the files of
-# verify.yml. Fails if a node is broken, differs, could not be checked, or is in no result. It connects to no node.
+# verify.yml. It connects to no node. See docs/fleets.md.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.merge_reports -e @stats-1.json -e @stats-2.json
 #
-# It uses what verify.yml has published with set_stats, which a workflow of AWX passes as extra variables. Variables:
+# Variables: nodenet_fail_on, nodenet_ignore and nodenet_dir as in verify.yml, and
 #
 #   nodenet_reports  a list with paths of verify.json files to merge, too
-#   nodenet_fail_on  as for verify.yml
-#   nodenet_ignore   as for verify.yml
 #   nodenet_hosts    the hosts that must have a result (default all)
-#   nodenet_dir      directory for the report (default: .nodenet next to the inventory)
 - name: Merge the results of all slices
   hosts: "{{ groups | metal.nodenet.node_hosts(nodenet_hosts | default(none), required=true) }}"
   strategy: linear

@@ -1,18 +1,14 @@
 ---
 # Shows in one table what apply.yml would change on each node. Changes no rules, but stores the cluster file in the
-# cache of the nodes. On the controller it writes a report to review, plan.html for browsers and plan.md for terminals,
-# the JUnit file plan.xml, and plan.json, which apply.yml can enforce.
+# cache of the nodes. Writes the report plan.html, and plan.json, which apply.yml can enforce.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.plan
 #
-# Ansible loads only the group_vars and host_vars beside the inventory for this playbook, not those beside site.yml.
-#
 # Variables: those of the role metal.nodenet.node, and
 #
-#   nodenet_hosts                     hosts to plan (default all). In every playbook, it is an error if a part of the
-#                                     pattern matches no host or group, or if --limit leaves none of its hosts
-#   nodenet_slice                     this run is one slice of a job, so that error is only a warning (default: true in
-#                                     a workflow of AWX, otherwise false)
+#   nodenet_hosts                     hosts to plan (default all)
+#   nodenet_slice                     this run is one slice of a job, so it may have none of these hosts (default: true
+#                                     in a workflow of AWX, otherwise false)
 #   nodenet_node_timeout              in every playbook, the seconds after which a node that has not finished one
 #                                     command or file transfer has failed (default 240, and 1 more for each 50
 #                                     services; 1800 to install packages). See docs/limits.md

@@ -1,15 +1,12 @@
 ---
 # Undoes one run of apply.yml, confirmed or not. All nodes that it has changed return at once to their old
-# rules, with the endpoints of that time. All other nodes stay as they are. If the run is already rolled back, nothing
-# changes. Ends with a table that has the run and its time for each node.
+# rules, with the endpoints of that time. See docs/rollback.md.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.rollback
 #
 # Variables: nodenet_hosts and nodenet_dir as in plan.yml; node_state_dir of the nodes; and
 #
-#   nodenet_rollback_run  newest (default): the newest run on any of the nodes. All nodes must be reachable.
-#                         The id of a run, as apply.yml and this playbook print it: that run.
-#                         last_per_node: the last change of each node, even if these are different runs
+#   nodenet_rollback_run  the run to undo: newest (default), the id of a run, or last_per_node
 - name: Roll back
   hosts: "{{ fleet_hosts }}"
   strategy: linear

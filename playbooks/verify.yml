@@ -1,33 +1,23 @@
 ---
 # Checks whether all nodes have the rules and sets that kube-proxy and Calico would write for the cluster, and whether
-# other rules, routes or sysctls break services. Prints a verdict for each group of equal nodes, and names causes and
-# services. Changes nothing on the nodes. On the controller it writes verify.json with the findings, and verify.html, a
-# page with the rules that differ and what they mean for traffic. verify.md and the JUnit file verify.xml are for
-# CI. It publishes a small result for merge_reports.yml.
+# other rules, routes or sysctls break services. Changes nothing on the nodes. See docs/audit.md.
 #
 #   ansible-playbook -i inventory.yml metal.nodenet.verify
 #
-# An audit needs no variables if the inventory uses the plugin metal.nodenet.cluster. These cover most other cases:
+# An audit needs no variables if the inventory uses the plugin metal.nodenet.cluster. The source of the cluster,
+# nodenet_hosts, nodenet_dir, nodenet_select and nodenet_node_timeout are as in plan.yml. Other variables:
 #
-#   nodenet_cluster_api    read the cluster from this API server. A dictionary with options such as kubeconfig and
-#                          context
-#   nodenet_cluster_file   read the cluster from this file or directory on the controller instead
-#   nodenet_hosts          the hosts to audit (default: all nodes of the inventory)
-#   nodenet_dir            directory on the controller for the reports (default: .nodenet next to the inventory)
 #   nodenet_access         how to reach the nodes: inventory (default) uses its connection, such as SSH. pod creates
 #                          a privileged pod on each node, also with --check, and deletes it. See docs/without-ssh.md
 #   nodenet_pod_image      the image of these pods (default docker.io/library/python:3.13-slim)
 #   nodenet_pod_namespace  their namespace (default kube-system)
 #   nodenet_pod_deadline   seconds after which the cluster deletes them (default 900, and 5 more for each host)
-#   nodenet_node_timeout   seconds after which a node that does not answer has failed (default 240, and 1 more for
-#                          each 50 services). See docs/limits.md
 #   node_name              the name of a host in the cluster (default: its host name in lower case). If no Node has
 #                          that name, the host's name or address in the inventory selects the Node
 #   nodenet_fail_on        the verdicts that fail the playbook (default [broken, differs, failed])
 #   nodenet_ignore         findings to leave out: codes, or dictionaries with code and subject. See docs/audit.md
-#   nodenet_recheck_delay  seconds that a node may need to apply a change of the cluster (default 10). Rules of a
-#                          service are right if they match a state that it had in this time. With 0, or with a file as
-#                          the source, nodes are compared with one state of the cluster
+#   nodenet_recheck_delay  seconds that a node may need to apply a change of the cluster (default 10). With 0, nodes
+#                          are compared with one state of the cluster. See docs/comparison.md
 #   nodenet_connect        whether pods also open real connections to a few other nodes, ask the cluster's DNS, and
 #                          try full-sized packets (default false). See docs/connections.md
 #   node_calico_nat        whether to compare Calico's rules. By default, they are compared if the cluster has Calico
@@ -35,8 +25,7 @@
 #                          node-1.iptables-save. The nodes are not accessed then. See docs/files.md
 #
 # The options of kube-proxy and Felix are detected. To override one, set its variable of the role metal.nodenet.node,
-# such as kube_nat_masquerade_all. nodenet_select of plan.yml applies here too. So do its checks for lost services and
-# overlapping networks, but an audit only reports them and continues.
+# such as kube_nat_masquerade_all.
 - name: Audit all nodes
   hosts: "{{ fleet_hosts }}"
   strategy: linear

@@ -51,10 +51,9 @@ def _sections() -> str:
 
 
 def _table(codes: Iterable[Code]) -> str:
-    rows = [("code", "severity", "cause", "fix"),
-            *((f"`{code.name}`", code.severity, code.cause, code.fix) for code in codes)]
+    rows = [("code", "severity", "cause"), *((f"`{code.name}`", code.severity, code.cause) for code in codes)]
     header, *lines = ("| " + " | ".join(cell.replace("|", r"\|") for cell in row) + " |\n" for row in rows)
-    return "".join([header, "|---|---|---|---|\n", *lines])
+    return "".join([header, "|---|---|---|\n", *lines])
 
 
 def main() -> int:

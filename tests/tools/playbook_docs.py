@@ -9,6 +9,7 @@ A block of the comment that is indented is a command, or a list of variables:
                     on further lines (default [1, "20%", "100%"])
 
 ``(default VALUE)`` at the end of the first or last sentence, or ``VALUE (default)``, fills the column of defaults.
+Several playbooks share a variable, so the types are in ``_BY_TYPE``.
 """
 
 from __future__ import annotations
@@ -22,6 +23,19 @@ TOP = Path(__file__).resolve().parents[2]
 #: In the order in which a user runs them.
 PLAYBOOKS = ("prepare", "plan", "apply", "verify", "explain", "collect", "merge_reports", "nftables_readiness",
              "ipvs_cleanup", "rollback", "remove", "follow", "molecule_init", "demo")
+#: The variables by their type. Those of the playbooks lack the prefix ``nodenet_`` here.
+_BY_TYPE = {
+    "bool": "allow_empty commit_confirm connect current_endpoints follow_floating_ips planned_input slice strict "
+            "node_calico_nat",
+    "int": "commit_confirm_timeout max_nodes max_service_loss_percent node_timeout pod_deadline recheck_delay watch",
+    "str": "access ci frontend hosts overlaps pod_image pod_namespace rollback_run via source destination service "
+           "node_name follow_token follow_state",
+    "path": "archive dir plan probe_tasks saves follow_kubeconfig",
+    "paths": "cluster_file proposed proposed_deletions reports",
+    "list": "cluster_objects fail_on ignore node_networks probes refuse serial service_cidrs",
+    "dict": "cluster_api select follow_conntrack_timeouts",
+}
+_TYPES = {name: kind for kind, names in _BY_TYPE.items() for name in names.split()}
 _VARIABLE = re.compile(r"(?P<names>[a-z]\w*(?:, [a-z]\w*)*)(?: {2,}(?P<text>.*))?")
 _DEFAULT = re.compile(r" \(default(?: here)?:? (?P<value>[^()]+)\)(?=\.|$)")
 _DEFAULT_CHOICE = re.compile(r"(\w+) \(default\)")
@@ -48,12 +62,18 @@ def _block(playbook: str, block: str) -> str:
     lines = dedent(block).splitlines()
     if not _VARIABLE.fullmatch(lines[0]):
         return f"```\n{dedent(block)}\n```"
-    rows = ["| variable | default | meaning |", "|---|---|---|"]
+    rows = ["| variable | type | default | meaning |", "|---|---|---|---|"]
     for names, text in _variables(playbook, lines):
         default, meaning = _default_and_meaning(text)
         anchors = ", ".join(f'<a id="{playbook}-{name}"></a>[`{name}`](#{playbook}-{name})' for name in names)
-        rows.append(f"| {anchors} | {default} | {meaning} |")
+        rows.append(f"| {anchors} | {_type_of(names[0])} | {default} | {meaning} |")
     return "\n".join(rows)
+
+
+def _type_of(name: str) -> str:
+    if kind := _TYPES.get(name.removeprefix("nodenet_")):
+        return kind
+    raise SystemExit(f"Add {name} to _BY_TYPE in tests/tools/playbook_docs.py")
 
 
 def _variables(playbook: str, lines: list[str]) -> list[tuple[list[str], str]]:

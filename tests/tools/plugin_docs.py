@@ -250,15 +250,16 @@ def _with_list(index: str, pages: dict[Path, str]) -> str:
     for path in sorted(pages, key=lambda page: listed.index(page.stem) if page.stem in listed else len(listed)):
         _mark, title, short, *_more = pages[path].strip().split("\n\n")
         link = f"[{title[2:].removeprefix(NAMESPACE)}]({path.relative_to(TOP / 'docs').as_posix()})"
-        rows[_section(path, title)].append(f"| {link} | {short} |")
+        section = _section(path, title)
+        rows[section].append(link if section == INTERNAL else f"| {link} | {short} |")
     for role in sorted(TOP.glob("roles/*/meta/argument_specs.yml")):
         spec = yaml.safe_load(role.read_text(encoding="utf-8"))["argument_specs"]["main"]
         name, short = role.parents[1].name, _sentence(spec["short_description"])
         rows[ROLES].append(f"| [{name} (role)](../roles/{name}/README.md) | {short} |")
-    notes = {INTERNAL: f"{INTERNAL_NOTE}\n\n"}
-    tables = "\n\n".join(f"## {section}\n\n{notes.get(section, '')}| name | purpose |\n|---|---|\n" + "\n".join(lines)
+    internal = f"## {INTERNAL}\n\n{INTERNAL_NOTE}\n\n" + ",\n".join(rows.pop(INTERNAL))
+    tables = "\n\n".join(f"## {section}\n\n| name | purpose |\n|---|---|\n" + "\n".join(lines)
                          for section, lines in rows.items())
-    return f"{head}{BEGIN}\n\n{tables}\n\n{END}{tail}"
+    return f"{head}{BEGIN}\n\n{tables}\n\n{internal}\n\n{END}{tail}"
 
 
 def _section(page: Path, title: str) -> str:

@@ -1,7 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Warns if the node agent will not keep what a run has written, because the last-applied configuration differs."""
+"""Warns if the node agent will not keep what a run has written, because the last-applied configuration differs.
+
+The two are compared by their rendered rules, because after a flush the run's changes do not show whether they differ.
+"""
 
 from __future__ import annotations
 

@@ -7,6 +7,9 @@ The result of a run depends on the module's parameters, the cluster file, facts 
 this code. The cache stores a digest of all of them. If the next run has the same digest, nothing has to change, and the
 run neither parses the cluster file nor the rules. In nftables mode, the run does not even read the tables: the kernel
 tells whether nftables has changed.
+
+That counter of the kernel is used from Linux 5.14 on. ipsets have none, so modules that manage them are not cached. It
+is safe to delete the cache.
 """
 
 from __future__ import annotations

@@ -1,7 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Where the API serves each kind of object, and how a list is read page by page: for nodes and for the controller."""
+"""Where the API serves each kind of object, and how a list is read page by page: for nodes and for the controller.
+
+Only the transport differs, also for ``watch.py``: nodes have the standard library, and the controller has urllib3.
+"""
 
 from __future__ import annotations
 

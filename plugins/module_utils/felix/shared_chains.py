@@ -5,6 +5,8 @@
 
 The rank of a rule says where it stands in its chain. Every module knows the ranks of all modules, so they can run in
 any order.
+
+The ids in the comments of these rules are computed as Felix computes them, but are not compared.
 """
 
 from __future__ import annotations

@@ -1,7 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""A switch between iptables and nftables: a plan that is followed by the removal of the old rules."""
+"""A switch between iptables and nftables: a plan that is followed by the removal of the old rules.
+
+Both modes of kube-proxy can be active together: the first NAT chain decides, both use the same mark, and conntrack
+keeps open connections on their endpoints.
+"""
 
 from __future__ import annotations
 

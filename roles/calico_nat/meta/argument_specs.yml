@@ -61,6 +61,9 @@ argument_specs:
           - The hosts of the cluster for O(calico_nat_masq_exclusions=pools_and_hosts),
             as addresses, CIDRs or Node objects.
           - By default, the Node objects in O(calico_nat_cluster).
+          - The address of a Node is in its annotation C(projectcalico.org/IPv4Address)
+            or C(projectcalico.org/IPv6Address). Without it, Calico 3.33 takes the
+            C(InternalIP) or C(ExternalIP), while 3.31 and 3.32 leave the Node out.
         type: list
         elements: raw
         default: []

@@ -121,7 +121,7 @@ def _linked_pages(name: str) -> set[Path]:
 
 
 def test_every_page_is_in_an_index() -> None:
-    listed = _linked_pages("README.md") | _linked_pages("reference.md") | _linked_pages("upgrades.md")
+    listed = _linked_pages("README.md") | _linked_pages("reference.md")
     assert set((_TOP / "docs").rglob("*.md")) - listed == {_TOP / "docs/README.md"}
 
 

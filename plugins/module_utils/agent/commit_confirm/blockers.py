@@ -5,6 +5,8 @@
 
 While a guard is armed, only the modules of its run can change rules, and the rollback undoes whatever they have
 written. So no rule is lost if a program of the collection is killed then. Other processes are never killed.
+
+The position of the open lock file tells why a process holds the lock.
 """
 
 from __future__ import annotations

@@ -1,7 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The IP set of Felix's host IP manager, and the chains that use it if kube-proxy runs in IPVS mode."""
+"""The IP set of Felix's host IP manager, and the chains that use it if kube-proxy runs in IPVS mode.
+
+``cali-forward-check`` gets no jump. Without Felix's policy chains, it would drop what pods send to services.
+"""
 
 from __future__ import annotations
 

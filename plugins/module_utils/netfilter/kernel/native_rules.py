@@ -6,6 +6,9 @@
 ``iptables-save`` refuses a table with some of them. Others it prints wrongly, without a warning: ``ip saddr @bad drop``
 becomes ``-j DROP``. So each native rule gets a placeholder, which tells a plan its position and the chains that it
 leads to. ``iptables-restore`` rejects a placeholder.
+
+A refused table is read chain by chain, so its other rules keep their exact text. The chains of Kubernetes and Calico
+are searched only if their table has a set, because reading them twice would take too long.
 """
 
 from __future__ import annotations

@@ -5,6 +5,8 @@
 
 Jumps and translations of single addresses, of which a chain can have thousands, are recognised by their exact bytes in
 the kernel's answer. A chain with any other rule is read with ``nft``.
+
+A module without sets reads its own chains first, and lists the whole table only if something changes.
 """
 
 from __future__ import annotations

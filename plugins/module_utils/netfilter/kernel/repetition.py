@@ -1,7 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Repeat steps that fail because another program has changed the node. All steps of a run share one time limit."""
+"""Repeat steps that fail because another program has changed the node. All steps of a run share one time limit.
+
+Limits of nested loops would multiply. An undo gets the whole limit again.
+"""
 
 from __future__ import annotations
 

@@ -5,6 +5,9 @@
 
 The commands run as root, and anybody can give a process the name ``kube-proxy``. So the process must already have all
 our privileges, and only root may be able to change the command.
+
+Many images and some nodes have neither ``nsenter`` nor a shell. So the child itself changes its root directory to that
+of the other process, and starts in its PID namespace.
 """
 
 from __future__ import annotations

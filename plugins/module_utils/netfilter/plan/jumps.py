@@ -4,6 +4,13 @@
 """Place our jumps in a chain that also contains foreign rules.
 
 The position of a jump (``model.py``) says whether it may stand below or above foreign rules. Foreign rules never move.
+
+kube-proxy inserts a missing jump, but never moves an existing one, so its position is not compared. Otherwise, we and
+other programs would keep moving our jumps to the top. Calico's jumps are put where Felix puts them. Its jump in
+POSTROUTING comes last, after kube-proxy has cleared its mark.
+
+A jump at the top or at the end is written without reference to foreign rules, which their owners can delete at any
+time. An undo puts a jump below the foreign rule that it followed, and leaves newer foreign rules where they are.
 """
 
 from __future__ import annotations

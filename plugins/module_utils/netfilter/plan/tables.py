@@ -4,6 +4,9 @@
 """Compare the current iptables rules with the desired state. The result is a plan: all chains that must change.
 
 ``restore/inputs.py`` converts a plan to commands, and ``plan/diff.py`` to a diff.
+
+The kernel refuses to delete a chain or set to which a foreign rule refers. So a stale one stays until that rule is
+gone. Such a chain is emptied, with a warning.
 """
 
 from __future__ import annotations

@@ -4,6 +4,9 @@
 """Split the changes of a table into batches of chains, in an order that is safe for traffic.
 
 ``inputs.py`` explains why large changes are split, and writes the batches.
+
+The legacy backend writes its whole table each time, so it gets a single input. The order of the chains in an input
+depends on the version of iptables: in the wrong order, reading them takes quadratic time.
 """
 
 from __future__ import annotations

@@ -228,7 +228,7 @@ def _neighbour(lines: _Lines) -> Fields:
     if not states and re.match(_BRIEF_NEIGHBOUR, " ".join(words)):
         return {"dst": words[0],
                 **{"lladdr" if re.fullmatch(f"{_MAC}|{_ADDRESS}", word) else "dev": word for word in words[1:]}}
-    flags = {flag: None for flag in ("extern_learn", "proxy") if flag in words}
+    flags: Fields = {flag: None for flag in ("extern_learn", "proxy") if flag in words}
     return {"dst": words[0], **_values(words, "dev", "lladdr"), **flags, "state": states}
 
 

@@ -1,7 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Read, compare, write and restore one nftables table in one address family."""
+"""Read, compare, write and restore one nftables table in one address family.
+
+A large table is read only once, because that takes seconds. Afterwards, the kernel's count of transactions shows
+whether another program has written. Linux up to 6.1 can refuse to delete a chain at once, so a chain that is left empty
+is not reported.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,17 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Write, verify and restore a module's part of a shared table, in all address families at once."""
+"""Write, verify and restore a module's part of a shared table, in all address families at once.
+
+Sets and chains change in one transaction. Only a dormant table needs a second one, because the kernel does not wake a
+table while its base chains change. A base chain with a wrong hook and a set with a wrong type are replaced. If that
+would remove or break a foreign rule, the run fails before it writes.
+
+Shared chains are edited by handle, so foreign rules keep their counters and are never written from their listed text. A
+new table uses the same handles again, and deleting a chain also deletes its rules. So a run reads the handles before
+and after it plans, and plans again if they differ. ``nft`` cannot make that check a part of its transaction, so the
+moment in which it runs is not covered. This is one reason not to write while Felix runs.
+"""
 
 from __future__ import annotations
 

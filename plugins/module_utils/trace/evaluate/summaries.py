@@ -5,6 +5,8 @@
 
 Rule by rule, a trace would get a branch for each pair of a sending and a receiving pod, for each destination again.
 With a summary, it gets one for each verdict, and ``Branch.within`` tells which packets belong to it.
+
+A summary is a decision diagram. The results before and after a change are compared as diagrams, too.
 """
 
 from __future__ import annotations

@@ -1,7 +1,12 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Combines the options of ``api`` with the environment and the kubeconfig, as kubectl combines its flags with them."""
+"""Combines the options of ``api`` with the environment and the kubeconfig, as kubectl combines its flags with them.
+
+The client in the package kubernetes overwrites options when it renews a token, never renews a certificate, and has
+other rules for proxies than kubectl and than its own WebSockets. So it is used only for an ``auth-provider`` other than
+``oidc``. ``tests/live/test_api_access.py`` compares our choices with kubectl's.
+"""
 
 from __future__ import annotations
 

@@ -5,6 +5,19 @@
 
 The node compares its rules with the changes that were known when the request was sent. The controller only checks the
 few services that have changed since.
+
+That quick check can fail for a healthy node, but never accepts wrong rules. If it fails, the node compares exactly:
+
+    run  controller                                node
+     1   the changes so far --------------------->  reads its state, and compares
+         quick check <----------------------------  the rules that did not match
+     2   "keep the state" ----------------------->  reads again
+         keeps it packed <------------------------  its whole state
+     3   that state, and all changes until then ->  compares exactly
+    4, 5 as 2 and 3. A difference counts only if both states have it
+
+The audit ends as soon as the node matches. A healthy node needs one run. It usually needs two or three if something
+other than a service changes during the read, or more than 500 services do.
 """
 
 from __future__ import annotations

@@ -9,6 +9,12 @@ reads the current version with a list, which no cache may answer from old data. 
 - when the watch reaches its version, with an event or a bookmark;
 - or, if it has the version of each object, when these equal the recorded ones and the watch shows that it is alive;
 - or by a new list of all objects, if a whole watch has passed without either.
+
+All hosts that ask at the same time share a checkpoint. For a kind with more than 500 objects, it has only one object.
+On a quiet cluster whose etcd sends no progress notifications, the watch never reaches its version, so the whole kind is
+listed after 3 to 6 seconds. Such a list misses an object that was created and deleted before it.
+
+Each change is logged with the time of its arrival. If it arrives late, an audit only accepts the old state for longer.
 """
 
 from __future__ import annotations

@@ -1,7 +1,10 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Creates the pods of one play, waits for them, runs commands in them, and deletes them."""
+"""Creates the pods of one play, waits for them, runs commands in them, and deletes them.
+
+A DaemonSet would not do: it allows no deadline for its pods, needs the scheduler, and hides refusals in events.
+"""
 
 from __future__ import annotations
 

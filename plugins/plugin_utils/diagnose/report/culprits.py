@@ -1,7 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Joins the findings of a node that have the same deciding rule, sysctl, route or link."""
+"""Joins the findings of a node that have the same deciding rule, sysctl, route or link.
+
+One rule can break many things, but needs one fix. Findings are joined after ``nodenet_ignore``, so ignoring one effect
+does not hide the others.
+"""
 
 from __future__ import annotations
 

@@ -5,6 +5,9 @@
 
 These tools start again whenever any program commits a transaction, in any table. With many rules and frequent changes,
 they never finish. A tool that meets such changes is ended, and runs on a private copy instead (``private_copy.py``).
+
+Smaller pieces would not be enough: ``nft`` reads the sets and chains of a whole table for most commands, and one long
+chain can take longer than the pause between two changes.
 """
 
 from __future__ import annotations

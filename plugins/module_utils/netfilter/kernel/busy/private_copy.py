@@ -6,6 +6,10 @@
 The rules are copied as the kernel stores them, so the tool prints exactly what it would print for the node. For a
 write, the copy has only what the tool's input names. What the tool changes there is sent to the node as one
 transaction, unless the input does not ask for it.
+
+No rule is decoded, so this works for unknown matches. The copy for a write has no elements that expire, and its rules
+are blank unless the tool must search them. If the transaction could delete what another program has added meanwhile,
+the run plans again.
 """
 
 from __future__ import annotations

@@ -4,6 +4,8 @@
 """Read a table of nftables over netlink, as it was at one moment, while other programs change it.
 
 The table is read chain by chain. Then the parts that have changed meanwhile are read again, until none has changed.
+
+Only a set that never stops changing is taken as it was last read.
 """
 
 from __future__ import annotations
