@@ -17,6 +17,7 @@ from typing import Any
 import ansible.constants as C
 from ansible.plugins.callback import CallbackBase
 from ansible_collections.metal.nodenet.plugins.module_utils.messages import printable
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.processes import start_without_signals
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.time_limit import WAITING
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.host_ranges import compact_hosts
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output import flush, show
@@ -70,7 +71,7 @@ class CallbackModule(CallbackBase):
         has_progress = is_ours and not play.serial
         self._total = len(play.get_variable_manager().get_vars(play)[_HOSTS]) if has_progress else 0
         if is_ours and not self._ticker.ident:
-            self._ticker.start()
+            start_without_signals(self._ticker)
 
     def v2_playbook_on_task_start(self, task: Any, is_conditional: bool = False) -> None:
         """Begin to count."""

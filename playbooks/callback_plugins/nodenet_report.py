@@ -13,6 +13,7 @@ import atexit
 import multiprocessing
 import os
 import signal
+import threading
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress
@@ -29,6 +30,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.outcomes impo
     Outcome,
     Outcomes,
 )
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.node.processes import kill_commands
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report import output
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.task_result import TaskResult
 
@@ -42,8 +44,10 @@ description:
   - Names the guards that are still armed. After these signals, it also writes that to the terminal.
 """
 
-#: Seconds to wait for the processes of the running tasks to end.
+#: Seconds to wait for the processes of the running tasks to end, before they are killed.
 _END_OF_TASKS = 3
+#: Seconds after which Ctrl-C is repeated, if Ansible has not left its play.
+_END_OF_PLAY = 5
 
 
 class CallbackModule(CallbackBase):
@@ -69,6 +73,8 @@ class CallbackModule(CallbackBase):
             # nohup has asked to ignore SIGHUP.
             if previous != signal.SIG_IGN:
                 signal.signal(number, partial(self._terminate, os.getpid(), previous))
+        if callable(previous := signal.getsignal(signal.SIGINT)):
+            signal.signal(signal.SIGINT, partial(_interrupt, os.getpid(), previous))
 
     def v2_playbook_on_play_start(self, play: Any) -> None:
         """Note whether the play writes a report."""
@@ -112,6 +118,7 @@ class CallbackModule(CallbackBase):
     def _print_interrupted(self) -> None:
         # An impatient user presses Ctrl-C twice.
         with _signals_ignored():
+            signal.alarm(0)
             _end_tasks()
             guards = _guard_lines()
             output.show_beside_pipe(guards)
@@ -162,6 +169,24 @@ def _guard_lines() -> list[str]:
     return [printable(line) for line in take_descriptions()]
 
 
+def _interrupt(main_process: int, previous: Any, number: int, frame: Any) -> None:
+    """Let Ansible handle Ctrl-C, within a time limit.
+
+    A task that dies while it sends its result keeps the lock of Ansible's queue. Ansible would wait for it for ever.
+    """
+    if os.getpid() == main_process:
+        signal.signal(signal.SIGALRM, _interrupt_again)
+        signal.alarm(_END_OF_PLAY)
+    previous(number, frame)
+
+
+def _interrupt_again(_number: int, _frame: Any) -> None:
+    # The main thread counts as ended while the functions of atexit run. They have their own limits.
+    if threading.main_thread().is_alive():
+        signal.alarm(_END_OF_PLAY)
+        raise KeyboardInterrupt
+
+
 def _end_tasks() -> None:
     """End the running tasks, so that none arms or confirms a guard after the report. Ansible does not always do it."""
     workers, deadline = multiprocessing.active_children(), time.monotonic() + _END_OF_TASKS
@@ -169,6 +194,10 @@ def _end_tasks() -> None:
         worker.terminate()
     for worker in workers:
         worker.join(max(deadline - time.monotonic(), 0))
+        # Python waits for these processes without a limit when it exits.
+        if worker.is_alive():
+            kill_commands(worker.pid)
+            worker.kill()
 
 
 @contextmanager

@@ -8,10 +8,12 @@ from __future__ import annotations
 import json
 import os
 import pty
+import select
 import shlex
 import signal
 import subprocess
 from contextlib import contextmanager, suppress
+from pathlib import Path
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.modules import commit_guard
@@ -37,7 +39,7 @@ class Window:
     def probing(self, redirection, has_terminal=True, prefix=""):
         """Yield the shell while the probe runs. ``redirection``: the end of its command line."""
         folder = self.fleet.folder
-        script = f"cd {folder}; touch probing; until [ -e end ]; do sleep 0.1; done"
+        script = f"cd {folder}; touch probing; until [ -e end ]; do sleep 0.1; done; cat end"
         variables = {"nodenet_probes": [{"name": "wait", "command": ["sh", "-c", script]}],
                      "nodenet_commit_confirm_timeout": 3000}
         command = shlex.join(["ansible-playbook", "-i", "inventory.yml", "metal.nodenet.apply",
@@ -102,6 +104,46 @@ def test_ctrl_c_names_the_guard_once_on_the_terminal(window, redirection):
         os.write(window.keyboard, CTRL_C)
     assert window.screen().count(window.note()) == 1, window.screen()
     assert "metal.nodenet.rollback -e nodenet_rollback_run=" in window.screen()
+
+
+def only_child(pid):
+    (child,) = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+    return int(child)
+
+
+def test_a_task_ends_whichever_of_its_threads_gets_the_signal(window):
+    with window.probing("") as shell:
+        worker = only_child(only_child(shell.pid))
+        (watchdog,) = set(map(int, os.listdir(f"/proc/{worker}/task"))) - {worker}
+        # The kernel prefers this thread. It does the same for the second of two signals in quick succession.
+        os.kill(watchdog, signal.SIGTERM)
+    assert window.note() in window.screen()
+
+
+def test_ctrl_c_kills_a_task_that_does_not_react(window):
+    with window.probing("") as shell:
+        worker = only_child(only_child(shell.pid))
+        command = os.pidfd_open(only_child(worker))
+        os.kill(worker, signal.SIGSTOP)
+        os.write(window.keyboard, CTRL_C)
+        wait_until(lambda: select.select([command], [], [], 0)[0], "the command of the task has ended")
+        os.close(command)
+    assert window.screen().count(window.note()) == 1, window.screen()
+
+
+def test_ctrl_c_while_a_task_sends_its_result(window):
+    """The task dies with the lock of Ansible's queue, which Ansible needs to end its play."""
+    with window.probing("") as shell:
+        playbook = only_child(shell.pid)
+        worker = only_child(playbook)
+        os.kill(playbook, signal.SIGSTOP)
+        (window.fleet.folder / "output").write_text("more than a pipe holds " * 100_000)
+        (window.fleet.folder / "output").rename(window.fleet.folder / "end")
+        wait_until(lambda: "pipe_w" in Path(f"/proc/{worker}/wchan").read_text(), "the task sends its result")
+        os.kill(worker, signal.SIGINT)
+        os.kill(playbook, signal.SIGINT)
+        os.kill(playbook, signal.SIGCONT)
+    assert window.screen().count(window.note()) == 1, window.screen()
 
 
 def test_a_cancelled_job_without_a_terminal_names_the_guard_on_standard_error(window):

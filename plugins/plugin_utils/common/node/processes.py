@@ -8,6 +8,7 @@ from __future__ import annotations
 import os
 import signal
 import subprocess
+import threading
 from collections import defaultdict
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
@@ -18,13 +19,13 @@ from typing import Any
 _TIMEOUT = 10
 
 
-def kill_commands() -> None:
-    """Kill the children of this process with their descendants: ssh, or the module of a local connection."""
+def kill_commands(task_process: int) -> None:
+    """Kill the children of a task's process with their descendants: ssh, or the module of a local connection."""
     doomed = []
     for pid, parent in _parents():
         with suppress(OSError):
             # A child in another session serves all hosts, see background/client.py.
-            if parent == os.getpid() and os.getsid(pid) == os.getsid(0):
+            if parent == task_process and os.getsid(pid) == os.getsid(task_process):
                 doomed.append(pid)
     kill_with_descendants(doomed)
 
@@ -40,6 +41,19 @@ def kill_with_descendants(pids: Iterable[int]) -> None:
         doomed += children.pop(pid, ())
         with suppress(OSError):
             os.kill(pid, signal.SIGKILL)
+
+
+def start_without_signals(thread: threading.Thread) -> None:
+    """Start a thread to which the kernel delivers no signal.
+
+    Python runs handlers only in the main thread. A signal that another thread receives does not wake the main thread,
+    so it has no effect for as long as that waits for a command.
+    """
+    blocked = signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+    try:
+        thread.start()
+    finally:
+        signal.pthread_sigmask(signal.SIG_SETMASK, blocked)
 
 
 def end_shared_ssh(connection: Any) -> None:

@@ -10,6 +10,7 @@ a limit to remove its temporary directory on the node.
 
 from __future__ import annotations
 
+import os
 import signal
 import threading
 import time
@@ -25,7 +26,7 @@ from ....module_utils.messages import printable, short_repr
 from ..hooks import missing_hook
 from ..host_notes import HostNotes
 from ..settings import Variables
-from .processes import end_shared_ssh, kill_commands
+from .processes import end_shared_ssh, kill_commands, start_without_signals
 from .running_guards import Patience
 
 VARIABLE = "nodenet_node_timeout"
@@ -122,7 +123,7 @@ class _TimeLimit:
                 with self._watched(self._seconds):
                     return method(*arguments, **options)
             except _Expired:
-                kill_commands()
+                kill_commands(os.getpid())
                 end_shared_ssh(self._connection)
             message = self._reason
             TIMED_OUT.add(key, message)
@@ -146,7 +147,7 @@ class _TimeLimit:
                 if previous != signal.SIG_IGN:
                     signal.signal(number, partial(self._interrupt, previous))
                     cleanup.callback(signal.signal, number, previous)
-            watchdog.start()
+            start_without_signals(watchdog)
             cleanup.callback(watchdog.join)
             cleanup.callback(ended.set)
             self._is_running = True
