@@ -234,9 +234,9 @@
   new: "*guard.ROLLING_BACK)\n    restored = []"
 - what: All nodes are in one batch
   scenario: fleet
-  file: playbooks/apply.yml
-  old: "serial: >-\n    {{ nodenet_serial\n"
-  new: "serial: >-\n    {{ '100%'\n"
+  file: playbooks/vars/hosts.yml
+  old: "serial: >-\n  {{ nodenet_serial\n"
+  new: "serial: >-\n  {{ '100%'\n"
 - what: Nodes with the same changes do not share a line
   scenario: fleet
   file: plugins/plugin_utils/common/report/groups.py

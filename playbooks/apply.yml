@@ -19,7 +19,7 @@
 #                                   unmasqueraded]. A node with such changes keeps its old rules. See docs/plans.md.
 #                                   It adds to node_refuse and kube_nat_refuse
 #   nodenet_serial                  sizes of the batches (default [1, "20%", "100%"]). In the inventory, the value of
-#                                   the first host counts. The other playbooks read it only from an extra variable (-e)
+#                                   the first host counts
 #   nodenet_commit_confirm          use a guard (default true). Without it, a node keeps its new rules even if a probe
 #                                   fails, and rollback.yml cannot undo the run
 #   nodenet_commit_confirm_timeout  seconds until an unconfirmed node rolls back (default 120)
@@ -89,12 +89,7 @@
   gather_facts: false
   become: true
   max_fail_percentage: 0
-  # The keywords of a play do not see the variables of the inventory.
-  serial: >-
-    {{ nodenet_serial
-       | default(hostvars[query('ansible.builtin.inventory_hostnames', fleet_hosts) | first | default('')]
-                 ['nodenet_serial'])
-       | default([1, '20%', '100%']) }}
+  serial: "{{ fleet_serial }}"
   vars_files:
     - vars/hosts.yml
     - vars/fleet.yml

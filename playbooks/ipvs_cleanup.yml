@@ -5,19 +5,27 @@
 #   ansible-playbook -i inventory.yml metal.nodenet.ipvs_cleanup --check --diff
 #
 # Variables: nodenet_hosts; nodenet_serial, see apply.yml.
-- name: Clean up after IPVS mode
+- name: Check the controller
   hosts: "{{ fleet_hosts }}"
   strategy: linear
   gather_facts: false
-  become: true
   any_errors_fatal: true
-  serial: "{{ nodenet_serial | default([1, '20%', '100%']) }}"
   vars_files:
     - vars/hosts.yml
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
+- name: Clean up after IPVS mode
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
+  gather_facts: false
+  become: true
+  any_errors_fatal: true
+  serial: "{{ fleet_serial }}"
+  vars_files:
+    - vars/hosts.yml
+  tasks:
     - name: Check the variables
       metal.nodenet.change_step:
         step: check_variables

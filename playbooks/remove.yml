@@ -8,19 +8,27 @@
 #
 # Variables: nodenet_hosts; nodenet_serial, see apply.yml; those of the role metal.nodenet.node, with the same values as
 # for apply.yml.
-- name: Remove
+- name: Check the controller
   hosts: "{{ fleet_hosts }}"
   strategy: linear
   gather_facts: false
-  become: true
   any_errors_fatal: true
-  serial: "{{ nodenet_serial | default([1, '20%', '100%']) }}"
   vars_files:
     - vars/hosts.yml
   tasks:
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
+- name: Remove
+  hosts: "{{ fleet_hosts }}"
+  strategy: linear
+  gather_facts: false
+  become: true
+  any_errors_fatal: true
+  serial: "{{ fleet_serial }}"
+  vars_files:
+    - vars/hosts.yml
+  tasks:
     - name: Start the batch
       nodenet_start:
       run_once: true

@@ -12,11 +12,12 @@ from typing import Any
 from ..agent.entry_session import run_entry_session
 from ..agent.session import run_session
 from ..cluster.input import with_one_file
-from ..felix.address_names import POOLS, shown_entries
+from ..felix.address_names import FLOATING_IPS, POOLS, shown_entries
 from ..felix.names import TABLE as CALICO_TABLE
 from ..kube_proxy.iptables.read_options import options_from_rules
 from ..kube_proxy.nftables.names import TABLE as PROXY_TABLE
 from ..kube_proxy.nftables.read_options import options_from_tables
+from ..netfilter.kernel.native_text import table_text
 from ..netfilter.nftables.model import NftTable
 from ..node_state.parts.network import NETWORK
 from ..node_state.state import NodeState
@@ -26,9 +27,10 @@ from ..reconcile.states import ModuleOptions
 from ..reconcile.whole_run import JointChange, WholeRun
 from ..trace.compare.traffic import TrafficEffects
 from ..trace.evaluate.rule_set import RuleSet
-from ..trace.model.ranges import only, subtract, union
+from ..trace.model.ranges import intersect, only, subtract, union
 from ..trace.model.values import network_ranges
 
+#: A node with more routes returns only those of its own floating IPs.
 _MOST_ROUTES = 1000
 
 
@@ -55,11 +57,16 @@ def outlook_of(whole: JointChange, node: NodeState, traffic: TrafficEffects | No
     before = _entries(change.before for change in whole.changes)
     after = _entries(change.after for change in whole.changes)
     has_new_pool = bool(after.get(POOLS, {}).keys() - before.get(POOLS, {}).keys())
+    routes = _routes_beside(node, after.get(POOLS, {}))
+    has_all_routes = len(routes) <= _MOST_ROUTES
+    if not has_all_routes:
+        own = union(map(network_ranges, [*before.get(FLOATING_IPS, ()), *after.get(FLOATING_IPS, ())]))
+        routes = [(network, gateway) for network, gateway in routes if intersect(network_ranges(network), own)]
     return {"changed": False, "traffic": traffic, "before": before, "after": after,
             "cluster_cidrs": [cidr for change in whole.changes if has_new_pool
                               for cidr in _cluster_cidrs(change.after)],
             "addresses": [route.address for route in node.local_routes()],
-            "routes": _routes_beside(node, after.get(POOLS, {}))}
+            "routes": routes, "has_all_routes": has_all_routes}
 
 
 def _entries(families: Iterable[RuleSet]) -> dict[str, dict[str, str]]:
@@ -74,8 +81,7 @@ def _cluster_cidrs(rules: RuleSet) -> list[str]:
     """Return the networks that the rules of kube-proxy treat as those of pods."""
     table = rules.tables.get(PROXY_TABLE)
     options = options_from_tables({rules.family: table}) if isinstance(table, NftTable) else {}
-    saved = "".join(f":{name} -\n" + "".join(f"-A {name} {rule}\n" for rule in chain)
-                    for content in rules.iptables.values() for name, chain in content.chains.items())
+    saved = "".join(table_text(name, content) for name, content in rules.iptables.items())
     options = {**options_from_rules({rules.family: saved}), **options}
     return list((options.get("detect_local") or {}).get("cidrs") or ())
 
@@ -89,4 +95,4 @@ def _routes_beside(node: NodeState, pools: Mapping[str, str]) -> list[tuple[str,
     return [(route.network, gateway) for routes in node.read(NETWORK).routes.values() for route in routes
             if not route.network.endswith("/0") and subtract(network_ranges(route.network), pods)
             for gateway, _interface in route.next_hops
-            if gateway or only(network_ranges(route.network)) is not None][:_MOST_ROUTES]
+            if gateway or only(network_ranges(route.network)) is not None]

@@ -331,3 +331,10 @@ def test_the_batches_of_the_inventory_are_used(tmp_path, nft_node):
     fleet.write("cluster.json", cluster(["10.244.1.5"]))
     assert fleet.playbook("apply", "--check").ok().text.count("PLAY [Apply]") == 1
     assert fleet.playbook("apply", "--check", nodenet_serial=1).ok().text.count("PLAY [Apply]") == 2
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("playbook", "play"), [("remove", "Remove"), ("ipvs_cleanup", "Clean up after IPVS mode")])
+def test_other_playbooks_use_the_batches_of_the_inventory(tmp_path, nft_node, playbook, play):
+    fleet = Fleet(tmp_path, dict.fromkeys(("node1", "node2"), nft_node), nodenet_serial=2)
+    assert fleet.playbook(playbook, "--check").ok().text.count(f"PLAY [{play}]") == 1

@@ -187,6 +187,19 @@ def test_a_floating_ip_is_checked_across_the_fleet(window):
 
 
 @pytest.mark.slow
+def test_a_floating_ip_on_nodes_with_many_routes(window):
+    routes = "".join(f"route add 172.16.{number // 250}.{number % 250} via 192.0.2.1\n" for number in range(1001))
+    second, third = window.fleet.nodes["node2"], window.fleet.nodes["node3"]
+    moves = f"floating IP {FLOATING} moves from node1 to node2"
+    for host in (second, third):
+        host.exec("ip", "-batch", "-", text=f"{routes}route add {FLOATING} via 192.0.2.11\n")
+    assert window.plan(["node2"]) == [(f"{moves}. the route on node2 leads it to node1", True)]
+    second.ip("route", "del", FLOATING)
+    assert window.plan(["node2"]) == [
+        (f"{moves}. the routes on node3 are too many to check. Make sure that they lead it to node2", False)]
+
+
+@pytest.mark.slow
 def test_the_effects_are_those_of_the_whole_run(window):
     window.plan(["node2"], calico_nat_service_loop_block_cidrs=["198.51.100.0/24"])
     markdown = (window.fleet.folder / ".nodenet/plan.md").read_text()

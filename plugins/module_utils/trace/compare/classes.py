@@ -43,6 +43,13 @@ class Outcome(NamedTuple):
 Shares = Mapping[Outcome, float]
 
 
+def differs_for_others(before: Shares, after: Shares) -> bool:
+    """Return whether anything differs besides the new source of connections from a receiver to itself."""
+    old, new = ({(outcome._replace(new_source_of_itself=""), share) for outcome, share in shares.items()}
+                for shares in (before, after))
+    return old != new
+
+
 class PacketClass(NamedTuple):
     """Packets, and the answers to conditions that cannot be evaluated."""
 

@@ -18,7 +18,7 @@ from ..model.limits import MOST_DESTINATIONS, MOST_STEPS, Budget
 from ..model.packets import DESTINATION, SOURCE, Packets
 from ..model.ranges import Ranges, complement, intersect, only, subtract, union
 from .address_names import changed_entries, describe_by_names
-from .classes import Outcome, Shares
+from .classes import Outcome, Shares, differs_for_others
 from .deciding_chains import chains_by_receiver
 from .destinations import Destinations, Place, is_translated
 from .difference import TrafficChange, compare_traffic
@@ -150,10 +150,8 @@ def _noticeable(shares: Shares, rules: RulesChange) -> Shares:
 
 def _narrowed_to_endpoints(change: TrafficChange) -> TrafficChange:
     """Return a change with only the endpoints as its sources, if only their connections to themselves differ."""
-    before, after = ({(outcome._replace(new_source_of_itself=""), share) for outcome, share in shares.items()}
-                     for shares in (change.before, change.after))
     senders = intersect(change.who.packets.source, union(outcome.address for outcome in change.before))
-    if before != after or not senders:
+    if differs_for_others(change.before, change.after) or not senders:
         return change
     if len(change.before) == len(change.after) == 1:
         old, new = ({outcome._replace(new_source=outcome.new_source_of_itself): share

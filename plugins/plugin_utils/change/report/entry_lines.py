@@ -45,6 +45,8 @@ class Outlook(NamedTuple):
     addresses: Sequence[str]
     #: Network and gateway.
     routes: Sequence[Sequence[str]]
+    #: False if the host has too many, and has returned only the routes of its own floating IPs.
+    has_all_routes: bool
     #: The networks that kube-proxy treats as those of pods. Only a host that gets a new pool returns them.
     cluster_cidrs: Sequence[str]
 
@@ -91,6 +93,9 @@ class _FloatingIP:
              if (pod := getattr(outlook, side).get(FLOATING_IPS, {}).get(address))} for side in ("before", "after"))
         self.left = [host for host in self.before if host not in self.after]
         self._joined = [host for host in self.after if host not in self.before]
+        #: The hosts whose route to the address is unknown.
+        self._unchecked = [host for host, outlook in outlooks.items()
+                           if not (outlook.has_all_routes or host in self.before or host in self.after)]
 
     def lines(self, changes: Sequence[Change]) -> Iterator[SummaryLine]:
         """Yield a line if the floating IP changes, or if hosts disagree about its pod."""
@@ -131,6 +136,9 @@ class _FloatingIP:
             return f"{len(self.after)} nodes will have it: {compact_hosts(list(self.after))}"
         if misdirection := self.misdirection():
             return misdirection
+        if (self.left or self._joined) and self._unchecked:
+            return (f"the routes on {compact_hosts(self._unchecked)} are too many to check. Make sure that they lead "
+                    f"it to {next(iter(self.after))}")
         if (self.left or self._joined) and not self._is_routed():
             return f"nothing on the nodes routes it to {next(iter(self.after))}. Check that the network does"
         return ""
@@ -148,7 +156,7 @@ class _FloatingIP:
             routes = [(ip_network(network, strict=False), gateway) for network, gateway in outlook.routes]
             matching = [(network.prefixlen, gateway) for network, gateway in routes
                         if ip_address(self.address) in network]
-            if matching:
+            if matching and host not in self._unchecked:
                 gateways[host] = {gateway for length, gateway in matching if length == max(matching)[0]}
         return gateways
 
