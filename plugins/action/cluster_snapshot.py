@@ -138,23 +138,21 @@ class ActionModule(ActionBase):
         """Return the name of the source and its objects."""
         if self.preview:
             self.preview.read_manifests(options.get("api"))
+        warnings: list[str] = []
         if options.get("api") is not None:
             self._limit = TimeLimit(options["api"])
-            warnings: list[str] = []
-            found = read_api(**options["api"], warnings=warnings, listings=listings, limit=self._limit,
-                             needs_pods=partial(self._needs_pods, options),
-                             **(self.preview.api_arguments() if self.preview else {}))
-            for message in warnings:
-                display.warning(message)
-            return found
-        if options.get("objects") is not None:
-            warnings = mistyped_kinds("objects", options["objects"])
-            items = in_one_group(options["objects"], warnings)
-            for message in warnings:
-                display.warning(message)
-            return "objects", items
-        paths = find_on_controller(self, "file", options["file"])
-        return ", ".join(paths), load_cluster(paths)
+            source, items = read_api(**options["api"], warnings=warnings, listings=listings, limit=self._limit,
+                                     needs_pods=partial(self._needs_pods, options),
+                                     **(self.preview.api_arguments() if self.preview else {}))
+        elif options.get("objects") is not None:
+            warnings += mistyped_kinds("objects", options["objects"])
+            source, items = "objects", in_one_group(options["objects"], warnings)
+        else:
+            paths = find_on_controller(self, "file", options["file"])
+            source, items = ", ".join(paths), load_cluster(paths)
+        for message in warnings:
+            display.warning(message)
+        return source, items
 
 
 def _check_objects(source: str, items: list[Any]) -> None:

@@ -20,7 +20,4 @@ class ActionModule(NormalAction):
         if self._task.async_val:
             # The result of a job comes too late to try another Python.
             return dict(super().run(tmp, task_vars))
-        try:
-            return run_on_node(self, None, self._task.args, task_vars)
-        finally:
-            self._remove_tmp_path(self._connection._shell.tmpdir)
+        return run_on_node(self, None, self._task.args, task_vars)

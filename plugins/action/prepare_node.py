@@ -43,12 +43,9 @@ class ActionModule(ActionBase):
         # Check mode has written no rules, and without auto the task before the rules has decided.
         if arguments["stage"] == AFTER_RULES and (self._task.check_mode or arguments["route_localnet"] != "auto"):
             return {"changed": False}
-        try:
-            result = run_on_node(self, None, arguments, variables)
-            if MISSING in result:
-                result = self._with_packages(result, arguments, variables)
-        finally:
-            self._remove_tmp_path(self._connection._shell.tmpdir)
+        result = run_on_node(self, None, arguments, variables)
+        if MISSING in result:
+            result = self._with_packages(result, arguments, variables)
         result.pop(NEWER_PYTHON, None)
         return shown_result(result, variables["inventory_hostname"])
 

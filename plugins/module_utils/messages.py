@@ -73,9 +73,13 @@ def one_line(text: object) -> str:
 
 
 def first_names(names: Sequence[str], count: int = _MAX_NAMES) -> str:
-    """Return the first names of a list, and how many more there are."""
-    more = f" and {len(names) - count} more" if len(names) > count else ""
-    return ", ".join(map(one_line, names[:count])) + more
+    """Return the first names of a list from the input, and how many more there are."""
+    return join_first([*map(one_line, names[:count]), *names[count:]], count)
+
+
+def join_first(texts: Sequence[str], count: int, separator: str = ", ") -> str:
+    """Return the first texts of a list as they are, and how many more there are."""
+    return separator.join(texts[:count]) + (f" and {len(texts) - count} more" if len(texts) > count else "")
 
 
 def printable(text: str) -> str:

@@ -19,12 +19,11 @@ from ..kube_proxy.modes import WRITABLE_MODES
 from ..kube_proxy.options import IPTABLES, IPVS
 from ..kube_proxy.other_proxies import replacing_proxies
 from ..netfilter.kernel.programs import PROXY_PROGRAMS, describe
-from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
 from ..node_state.without_rules import state_without_rules
 from ..reconcile.backends import PROXY_CHAINS, audit_context
 from ..reconcile.context import RunContext
-from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
+from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition, earlier_runs_on
 from ..reconcile.detection import detect_options
 from ..reconcile.states import ModuleOptions
 
@@ -59,7 +58,7 @@ def context_of(module: Module, params: ModuleOptions, node: NodeState) -> RunCon
 def proxy_sides(module: Module, params: ProxyParams, node: NodeState, objects: PreviewObjects) -> Sides:
     """Return the options of kube-proxy on the node, and those after a restart. Raises what ``detect`` raises."""
     params, substitute = replace(params, node_name=params.node_name or node.hostname()), None
-    context, earlier = context_of(module, params, node), _earlier_runs(module, node)
+    context, earlier = context_of(module, params, node), earlier_runs_on(module.name, node)
     if ipvs := detect_ipvs(params, context, earlier, objects.before):
         # No mode of IPVS has node ports on loopback addresses.
         params = replace(ipvs.params.with_detected({"localhost_nodeports": False}), mode=IPTABLES, saves=None)
@@ -87,7 +86,7 @@ def calico_sides(module: Module, params: CalicoOptions, node: NodeState, objects
                  proxy_modes: Sequence[str | None]) -> Sides:
     """Return the options of Felix for both sets of objects. ``proxy_modes``: the mode of kube-proxy for each."""
     old, new = (replace(params, kube_proxy_mode=mode) for mode in proxy_modes)
-    context, earlier = context_of(module, old, node), _earlier_runs(module, node)
+    context, earlier = context_of(module, old, node), earlier_runs_on(module.name, node)
     before: Detection[Any] = with_checked_kinds(
         module, detect_options(module, old, context, earlier, objects.before), context)
     if before.not_compared:
@@ -102,11 +101,6 @@ def calico_sides(module: Module, params: CalicoOptions, node: NodeState, objects
     names = [*(before.detected or {}), *(after.detected or {})]
     return Sides(before, replace(after.params, allow_empty=True), _option_changes(before.params, after.params, names),
                  after.warnings)
-
-
-def _earlier_runs(module: Module, node: NodeState) -> EarlierRuns:
-    inherited, explicit = node.facts.get(earlier_runs_fact(module.name), ({}, ()))
-    return EarlierRuns(inherited, frozenset(explicit))
 
 
 def _substitute(params: ProxyParams, node: NodeState) -> NodeState:

@@ -24,11 +24,10 @@ from ..kube_proxy.nftables.names import TABLE
 from ..kube_proxy.other_proxies import other_proxies
 from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.programs import PROXY_PROGRAMS, describe
-from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
 from ..reconcile.backends import PROXY_CHAINS, audit_context
 from ..reconcile.context import RunContext
-from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
+from ..reconcile.definition import Detection, ModuleDefinition, earlier_runs_on
 from ..reconcile.detection import detect_options, result_of_run
 from ..reconcile.result import RunResult
 from ..reconcile.run import run
@@ -91,13 +90,9 @@ class Comparison(NamedTuple):
             return audit_context(self.params, self.module.tables, node, PROXY_CHAINS)
         return calico_context(self.params, self.module.tables, node, self.objects or ())
 
-    def _earlier_runs(self, node: NodeState) -> EarlierRuns:
-        inherited, explicit = node.facts.get(earlier_runs_fact(self.module.name), ({}, ()))
-        return EarlierRuns(inherited, frozenset(explicit))
-
     def detect(self, context: RunContext) -> Detection[Any]:
         """Return the options that the node has. Raises ``NetfilterError`` and ``ValueError``."""
-        params, earlier = self.params, self._earlier_runs(context.node)
+        params, earlier = self.params, earlier_runs_on(self.module.name, context.node)
         reason: Message = ""
         if isinstance(params, ProxyParams):
             params = replace(params, node_name=params.node_name or context.node.hostname())
@@ -109,7 +104,7 @@ class Comparison(NamedTuple):
 
     def _compare(self, context: RunContext, changing: Mapping[str, States]) -> Compared:
         node, warnings = context.node, context.warnings
-        is_managed = bool(self._earlier_runs(node).params)
+        is_managed = bool(earlier_runs_on(self.module.name, node).params)
         if self.by_default and not is_managed and not expects_calico(context):
             warnings.append(CALICO_NOT_FOUND.message(
                 "the cluster has Calico, but this node has neither Felix nor its rules, so they are not compared. Set "

@@ -218,3 +218,12 @@ def _message(response: HTTPResponse) -> str:
         return str(json.loads(body)["message"])
     except (ValueError, KeyError, TypeError):
         return response.reason
+
+
+def is_url(text: str, schemes: tuple[str, ...]) -> bool:
+    """Return whether a text has one of these schemes, a host, and no invalid port."""
+    try:
+        parts = urlsplit(text)
+        return parts.scheme in schemes and bool(parts.hostname) and parts.port != 0
+    except ValueError:
+        return False

@@ -10,7 +10,7 @@ from difflib import get_close_matches
 
 from ..cluster.fields import format_name
 from ..finding import ERROR, NOTE, Code, Message
-from ..messages import short_repr
+from ..messages import join_first, short_repr
 from ..netfilter.rules.addresses import parse_address, parse_network
 from .objects.cluster import Node
 from .objects.services import ServicePort
@@ -95,9 +95,8 @@ def _refused_external_ips(ports: Sequence[ServicePort]) -> Iterator[Message]:
     """Yield one note for all Services whose external IPs get no rules because of the feature gate."""
     names = list(dict.fromkeys(_service(port) for port in ports if port.refused_external_ips))
     if names:
-        more = f" and {len(names) - _SHOWN} more" if len(names) > _SHOWN else ""
         yield EXTERNAL_IPS_OFF.message("spec.externalIPs get no rules, because the feature gate "
-                                       f"AllowServiceExternalIPs is off: {', '.join(names[:_SHOWN])}{more}")
+                                       f"AllowServiceExternalIPs is off: {join_first(names, _SHOWN)}")
 
 
 def _shared_frontends(ports: Sequence[ServicePort]) -> Iterator[str]:

@@ -12,6 +12,7 @@ from typing import Any, Generic, NamedTuple, TypeVar
 from ..finding import Message
 from ..netfilter.model import DesiredState
 from ..netfilter.nftables.part import DesiredPart
+from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
 from .context import RunContext
 from .dataplane import Dataplane, DataplanePlan
@@ -98,3 +99,9 @@ class ModuleDefinition(Generic[Params_co]):
     #: Return old and new value of the options that the node itself shows to change, given parameters and plans.
     observed_changes: Callable[[Params_co, NodeState, Sequence[DataplanePlan]],
                                dict[str, tuple[Any, Any]]] = lambda _params, _node, _plans: {}
+
+
+def earlier_runs_on(module: str, node: NodeState) -> EarlierRuns:
+    """Return what an audit or a preview has noted in the node state about the earlier runs of a module."""
+    inherited, explicit = node.facts.get(earlier_runs_fact(module), ({}, ()))
+    return EarlierRuns(inherited, frozenset(explicit))

@@ -13,25 +13,25 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from typing import Any
 
-from ...module_utils.cluster.kept_fields import POOL_RULE_FIELDS, PROXY_CONFIG_KEY
+from ...module_utils.cluster.kept_fields import POOL_RULE_FIELDS, PROXY_CONFIG_KEY, SERVICE_LABEL
+from ...module_utils.cluster.kinds import CALICO_KINDS
+from ...module_utils.cluster.lenient import mapping_in, mappings_among
 from ...module_utils.kube_proxy.versions import PROXY_NAME_LABEL
 from ..common.report.values import changed_fields
 
 _PROXY_KINDS = ("Service", "ServiceCIDR", "ConfigMap")
-_CALICO_KINDS = ("IPPool", "BGPConfiguration", "FelixConfiguration", "ClusterInformation")
-_SERVICE_NAME = "kubernetes.io/service-name"
 
 
 def fixed_part(items: Sequence[Any], modules: Sequence[str]) -> dict[str, Any]:
     """Return the objects of a snapshot that these modules read, and the ports of the endpoints of each Service."""
-    kinds = {kind for name in modules for kind in (_PROXY_KINDS if name == "kube_nat_chains" else _CALICO_KINDS)}
+    kinds = {kind for name in modules for kind in (_PROXY_KINDS if name == "kube_nat_chains" else CALICO_KINDS)}
     objects = {_title(item["kind"], item["metadata"]): _fields(item) for item in items
                if item["kind"] in kinds and _has_rules(item)}
     ports: dict[str, list[int]] = {}
     for item in (item for item in items if item["kind"] == "EndpointSlice"):
         meta = item["metadata"]
-        service = _title("Service", {**meta, "name": _mapping(meta.get("labels")).get(_SERVICE_NAME)})
-        for port in map(_mapping, item["ports"]) if service in objects and isinstance(item.get("ports"), list) else ():
+        service = _title("Service", {**meta, "name": mapping_in(meta, "labels").get(SERVICE_LABEL)})
+        for port in mappings_among(item.get("ports")) if service in objects else ():
             if isinstance(port.get("port"), int):
                 name = f"{service}:{port['name']}" if port.get("name") else service
                 ports[name] = sorted({*ports.get(name, ()), port["port"]})
@@ -53,18 +53,13 @@ def unreviewed_objects(reviewed: Mapping[str, Any], current: Mapping[str, Any]) 
             yield f"{name}: targetPort was {', '.join(map(str, known))}, is {', '.join(map(str, ports))}"
 
 
-def _mapping(value: Any) -> dict[str, Any]:
-    """Return the value if it is a dictionary. The modules report invalid objects."""
-    return value if isinstance(value, dict) else {}
-
-
 def _title(kind: str, meta: Mapping[str, Any]) -> str:
     namespace = f"{meta.get('namespace') or 'default'}/" if kind in ("Service", "ConfigMap") else ""
     return f"{kind} {namespace}{meta['name']}"
 
 
 def _has_rules(item: Mapping[str, Any]) -> bool:
-    spec = _mapping(item.get("spec"))
+    spec = mapping_in(item, "spec")
     return spec.get("clusterIP") != "None" and spec.get("type") != "ExternalName"
 
 
@@ -76,7 +71,7 @@ def _fields(item: Mapping[str, Any]) -> dict[str, Any]:
         fields["spec"] = {key: value for key, value in fields["spec"].items() if key in POOL_RULE_FIELDS}
     if item["kind"] == "Service":
         # Other labels change with each release of an application, and affect no rule.
-        labels = _mapping(item["metadata"].get("labels"))
+        labels = mapping_in(item["metadata"], "labels")
         fields["metadata"] = {"annotations": item["metadata"].get("annotations") or {},
                               "labels": {key: value for key, value in labels.items() if key == PROXY_NAME_LABEL}}
     return fields

@@ -11,6 +11,7 @@ from typing import NamedTuple, Union
 from ...felix import names as felix_names
 from ...felix.floating_ips.chains import stale_flows_between
 from ...kube_proxy.iptables.stale_flows import stale_flows
+from ...messages import join_first
 from ...netfilter.diff_entry import DiffEntry
 from ...netfilter.errors import BackendError, FlowError, NetfilterError
 from ...netfilter.kernel.backend import AUTO, CurrentRules, IptablesTools
@@ -237,5 +238,4 @@ def _describe_remaining(change: PlannedChange) -> str:
     except NetfilterError as error:
         return f"unknown, because the node cannot be read: {error}"
     names = [f"{table} {chain}" for table, chain in changed_chains(plan.tables)] + [f"set {one.name}" for one in sets]
-    more = f" and {len(names) - 10} more" if len(names) > 10 else ""
-    return ", ".join(names[:10]) + more or "nothing"
+    return join_first(names, 10) or "nothing"

@@ -8,9 +8,8 @@ from __future__ import annotations
 import math
 from collections.abc import Mapping
 from typing import Any, NamedTuple
-from urllib.parse import urlsplit
 
-from ...cluster.api_client import ApiAccess, without_credentials
+from ...cluster.api_client import ApiAccess, is_url, without_credentials
 from ...messages import short_repr
 from ...state_dir import FOLLOW, StateDir
 from ...stored.format import StateError
@@ -54,7 +53,7 @@ def parse_options(found: Mapping[str, Any], path: str) -> FollowOptions:
     if not isinstance(servers, list) or not servers:
         raise StateError(f"{path}: servers: {_shown(servers)} is not a list of URLs")
     for server in servers:
-        if not _is_https(server):
+        if not is_url(str(server), ("https",)):
             raise StateError(f"{path}: servers: {_shown(server)} is not a URL that starts with https://")
     return FollowOptions(
         ApiAccess(tuple(servers), fields.text("ca_file"), fields.text("token_file"), fields.text("certificate_file"),
@@ -71,14 +70,6 @@ def split_address(address: str) -> tuple[str, int]:
         raise ValueError(f"{short_repr(address)} is not an address with a port, such as 0.0.0.0:10256")
     # kube-proxy, too, serves both families for each of these.
     return "" if host in ("0.0.0.0", "[::]") else host.strip("[]"), int(port)
-
-
-def _is_https(server: object) -> bool:
-    try:
-        parts = urlsplit(str(server))
-        return parts.scheme == "https" and bool(parts.hostname) and parts.port != 0
-    except ValueError:
-        return False
 
 
 def _shown(server: object) -> str:

@@ -18,6 +18,7 @@ from ...kube_proxy.arguments import ProxyParams
 from ...kube_proxy.module import health_check_addresses, provider_for
 from ...kube_proxy.objects.cluster import health_checks, read_namespaces
 from ...memo import Memo
+from ...messages import join_first
 from ...netfilter.kernel.backend import CurrentRules
 from ...netfilter.kernel.fingerprint import other_backend_fingerprint, rules_fingerprint
 from ...netfilter.kernel.interfaces import local_addresses
@@ -154,6 +155,5 @@ def _summary(done: RunResult) -> str:
     if not done.changed:
         return ""
     names = done.plans[0].changed_services()
-    more = f" and {len(names) - _NAMED} more" if len(names) > _NAMED else ""
-    services = f"{', '.join(names[:_NAMED])}{more}: " if names else ""
+    services = f"{join_first(names, _NAMED)}: " if names else ""
     return services + describe_counts(done.counts)

@@ -18,8 +18,7 @@ from ...netfilter.kernel.backend import iptables_of_backend
 from ...netfilter.kernel.ipset import Ipset
 from ...netfilter.kernel.iptables import Iptables
 from ...netfilter.kernel.netlink import is_dormant
-from ...netfilter.kernel.nft import has_rules
-from ...netfilter.kernel.nft_sets import has_elements
+from ...netfilter.kernel.nft import has_elements, has_rules
 from ...reconcile.iptables.markers import HAS_RULE, HAS_RULES
 from ...stored.format import StateError
 

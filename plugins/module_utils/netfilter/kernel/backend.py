@@ -15,6 +15,7 @@ import re
 from collections.abc import Mapping
 from typing import NamedTuple
 
+from ...messages import join_first
 from ..errors import BackendError
 from ..model import FAMILIES, IPV4, Tables
 from ..rules.save_format import Dump
@@ -176,5 +177,4 @@ def _chain_names(dump: Dump) -> str:
     """Return the first chains of Kubernetes and Calico, for messages."""
     names = [f"{table} {chain}" for table, content in dump.tables.items() for chain in content.chains
              if chain.startswith(CHAIN_PREFIXES)]
-    more = f" and {len(names) - 3} more" if len(names) > 3 else ""
-    return ", ".join(names[:3]) + more
+    return join_first(names, 3)

@@ -17,7 +17,15 @@ from .busy import contention
 from .busy.scope import Scope
 from .busy.tool_input import parse_script
 from .iptables import Iptables
-from .netlink import NETLINK_NETFILTER, NFT_FAMILY_NUMBERS, Netlink, printable_name, table_objects
+from .netlink import (
+    NETLINK_NETFILTER,
+    NFT_FAMILY_NUMBERS,
+    Netlink,
+    name_attribute,
+    printable_name,
+    table_objects,
+    table_request,
+)
 from .nft_messages import fields_of, number_of, read_rules
 from .process import find_tool
 
@@ -150,3 +158,14 @@ def _user_data(data: bytes) -> Iterator[tuple[int, bytes]]:
     while len(data) >= 2:
         yield data[0], data[2:2 + data[1]]
         data = data[2 + data[1]:]
+
+
+def has_elements(family: str, table: str, name: str) -> bool | None:
+    """Return whether a set has elements; None if it does not exist. ``family``: as nft calls it."""
+    try:
+        with Netlink(NETLINK_NETFILTER) as link:
+            messages, _consistent = link.dump_once(nf.GET_ELEMENTS,
+                                                   table_request(family, table) + name_attribute(nf.SET_NAME, name))
+    except OSError:
+        return None
+    return any(fields_of(message).get(nf.SET_ELEMENTS) for message in messages)

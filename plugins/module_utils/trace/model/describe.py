@@ -8,7 +8,7 @@ from __future__ import annotations
 import os
 from collections.abc import Iterator
 
-from ...messages import printable
+from ...messages import join_first, printable
 from ...netfilter.model import IPV4
 from ...netfilter.rules.addresses import BITS
 from .host import Host
@@ -55,13 +55,8 @@ def describe_addresses(host: Host, addresses: Ranges) -> str:
     if not others:
         return "any address"
     if len(others) < len(found):
-        return f"all but {_join(others)}"
-    return _join(found)
-
-
-def _join(texts: list[str]) -> str:
-    more = len(texts) - _MAX_NETWORKS
-    return ", ".join(texts[:_MAX_NETWORKS]) + (f" and {more} more" if more > 0 else "")
+        return f"all but {join_first(others, _MAX_NETWORKS)}"
+    return join_first(found, _MAX_NETWORKS)
 
 
 def describe_endpoint(host: Host, addresses: Ranges, port: Ranges) -> str:

@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any
 
-from ....module_utils.messages import one_line
+from ....module_utils.messages import join_first, one_line
 from .calico import CalicoChecks
 from .checks import Check, Checks
 from .choice import HostChoice, choose_hosts
@@ -108,5 +108,4 @@ def _left_out(checks: Checks) -> Iterator[str]:
 
 
 def _some(names: Iterable[str]) -> str:
-    ordered = sorted(map(one_line, names))
-    return ", ".join(ordered[:_SHOWN]) + (f" and {len(ordered) - _SHOWN} more" if len(ordered) > _SHOWN else "")
+    return join_first(sorted(map(one_line, names)), _SHOWN)

@@ -19,6 +19,7 @@ import yaml
 from ....module_utils.messages import short_repr
 from ...common.cluster.yaml_documents import yaml_problem
 from ...common.files import COLLECTION
+from ...common.report.write import collection_version
 
 _TEMPLATES = COLLECTION / "playbooks/files"
 _SCENARIO = "molecule/nodenet"
@@ -208,7 +209,7 @@ def _inventory_paths(additions: Additions) -> list[str]:
 
 
 def _add_requirements(additions: Additions) -> None:
-    archive = f"metal-nodenet-{_version()}.tar.gz"
+    archive = f"metal-nodenet-{collection_version()}.tar.gz"
     content = ("---\n# The collections that this one depends on come with the Python package ansible.\n"
                f"collections:\n  - name: {archive}\n    type: file\n")
     if not additions.add("requirements.yml", content):
@@ -243,11 +244,3 @@ def _texts_below(document: Any, key: str) -> Iterator[str]:
     for entry in value if isinstance(value, list) else [value]:
         texts = entry.values() if isinstance(entry, dict) else [entry]
         yield from (text for text in texts if isinstance(text, str))
-
-
-def _version() -> str:
-    """Return the version of the collection. Only a checkout has ``galaxy.yml``."""
-    manifest = COLLECTION / "MANIFEST.json"
-    if manifest.exists():
-        return str(json.loads(manifest.read_bytes())["collection_info"]["version"])
-    return str(yaml.safe_load((COLLECTION / "galaxy.yml").read_bytes())["version"])

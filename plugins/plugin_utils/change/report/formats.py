@@ -9,7 +9,7 @@ import difflib
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from ....module_utils.messages import printable
+from ....module_utils.messages import join_first, printable
 from ....module_utils.netfilter.diff_entry import DiffEntry
 from ...common.report.changes import format_changes, format_options
 from ...common.report.groups import Group
@@ -177,8 +177,7 @@ def _rows(fleet: Fleet, traffic: bool = False, details: bool = False) -> Iterato
                 yield nodes, name, text
                 nodes = name = ""
             for place, names in module.changed_names().items() if details else ():
-                more = f" and {len(names) - _MAX_NAMES} more" if len(names) > _MAX_NAMES else ""
-                yield "", "", f"  {place}: {', '.join(names[:_MAX_NAMES])}{more}"
+                yield "", "", f"  {place}: {join_first(names, _MAX_NAMES)}"
         total = group.traffic(PLAN) if traffic else None
         for line in harmful_lines(total, PLAN) if total else ():
             yield nodes, "traffic", line

@@ -17,7 +17,7 @@ from pathlib import Path
 from typing import Any
 from urllib.parse import quote, urlsplit
 
-from ....module_utils.cluster.api_client import without_credentials
+from ....module_utils.cluster.api_client import is_url, without_credentials
 from ....module_utils.cluster.file import ClusterFileError
 from .kubeconfig import KubeContext, read_context, split_paths
 
@@ -123,15 +123,6 @@ class ApiOptions:
             subject = "api.host" if self.get("host") else f"kubeconfig {self.context.title}: server"
             raise ClusterFileError(f"{subject} is not a URL such as https://192.0.2.1:6443")
         return url
-
-
-def is_url(text: str, schemes: tuple[str, ...]) -> bool:
-    """Return whether a text has one of these schemes, a host, and no invalid port."""
-    try:
-        parts = urlsplit(text)
-        return parts.scheme in schemes and bool(parts.hostname) and parts.port != 0
-    except ValueError:
-        return False
 
 
 def _context_of_pod() -> KubeContext | None:

@@ -16,29 +16,20 @@ import subprocess
 import tempfile
 from collections.abc import Mapping
 from datetime import datetime
-from typing import Any, NamedTuple
+from typing import Any
 
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.messages import printable
 from ..node.processes import kill_with_descendants
 from .api_options import ApiOptions
+from .connector import Credentials
 from .kubeconfig import checked_token
 
 #: A message has so many characters from the end of the plugin's error output.
 _SHOWN = 400
 
 
-class ExecCredential(NamedTuple):
-    """What a plugin returns: a token, a certificate with its key, or both."""
-
-    token: str
-    certificate: str
-    key: str
-    #: Seconds since the epoch.
-    expires: float
-
-
-def run_plugin(options: ApiOptions, seconds: float) -> ExecCredential:
+def run_plugin(options: ApiOptions, seconds: float) -> Credentials:
     """Run the plugin of the context's user. Raises ``ClusterFileError``."""
     try:
         plugin = options.context.user["exec"]
@@ -56,7 +47,7 @@ def run_plugin(options: ApiOptions, seconds: float) -> ExecCredential:
         hint = plugin.get("installHint") or "Install it, or correct the kubeconfig"
         raise ClusterFileError(f"{subject} cannot be started: {error.strerror}. {_short(str(hint))}") from None
     credential = _parse(output, subject)
-    if not credential or not (credential.token or credential.key):
+    if not credential or not (credential.authorization or credential.key):
         raise ClusterFileError(f"{subject} has printed no ExecCredential with a token or a certificate")
     return credential
 
@@ -96,16 +87,16 @@ def _output(argv: list[str], environment: Mapping[str, str], is_interactive: boo
     raise ClusterFileError(f"{subject} {problem}" + (f". It printed: {message}" if message else ""))
 
 
-def _parse(output: bytes, subject: str) -> ExecCredential | None:
+def _parse(output: bytes, subject: str) -> Credentials | None:
     try:
         status = json.loads(output)["status"]
         end = status.get("expirationTimestamp")
         expires = datetime.fromisoformat(end).timestamp() if end else math.inf
     except (ValueError, KeyError, TypeError, AttributeError):
         return None
-    return ExecCredential(checked_token(status.get("token") or "", f"{subject}: its token"),
-                          str(status.get("clientCertificateData") or ""), str(status.get("clientKeyData") or ""),
-                          expires)
+    token = checked_token(status.get("token") or "", f"{subject}: its token")
+    return Credentials(token and f"Bearer {token}", str(status.get("clientCertificateData") or ""),
+                       str(status.get("clientKeyData") or ""), expires)
 
 
 def _short(text: str) -> str:

@@ -74,8 +74,7 @@ class Login:
         if name and password:
             return Credentials(f"Basic {base64.b64encode(f'{name}:{password}'.encode()).decode()}", certificate, key)
         if user.get("exec") and not (certificate and key):
-            given = run_plugin(options, self._seconds)
-            return Credentials(given.token and f"Bearer {given.token}", given.certificate, given.key, given.expires)
+            return run_plugin(options, self._seconds)
         if uses_oidc(options.context):
             token, expires = id_token(options.context, self._seconds)
             return Credentials(f"Bearer {token}", certificate, key, expires)

@@ -6,17 +6,16 @@
 from __future__ import annotations
 
 import os
-import re
 from collections.abc import Mapping
 from typing import Any
 
 from ansible.errors import AnsibleError
 from ansible.utils.display import Display
 
+from ..files import sha256_in_name
 from ..host_variables import variables_by_host
 from ..settings import Variables, cluster_paths
 
-_is_snapshot = re.compile(r"/cluster-[0-9a-f]{64}\.json\.gz$").search
 _OTHER_SOURCES = ("nodenet_cluster_file", "nodenet_cluster_objects", "nodenet_cluster_api")
 
 
@@ -33,7 +32,7 @@ def warn_if_replaced(variables: Variables, source: Mapping[str, Any]) -> None:
     if not {"node_cluster", *_OTHER_SOURCES}.isdisjoint(variables.extra):
         return
     paths, files = _files(variables), source.get("file") or ()
-    if not paths or sorted(paths) == sorted(files) or any(map(_is_snapshot, [*paths, *files])):
+    if not paths or sorted(paths) == sorted(files) or any(map(sha256_in_name, [*paths, *files])):
         return
     name = next((name for name in _OTHER_SOURCES if variables.raw.get(name) is not None), "the inventory plugin")
     Display().warning(f"node_cluster: {', '.join(paths)} is ignored, because this playbook reads the cluster of "

@@ -21,11 +21,11 @@ from urllib.parse import quote_plus, urlencode
 
 import yaml
 
-from ....module_utils.cluster.api_client import without_credentials
+from ....module_utils.cluster.api_client import is_url, without_credentials
 from ....module_utils.cluster.file import ClusterFileError
 from ....module_utils.files.content import to_utf8
 from ....module_utils.messages import one_line
-from .api_options import ApiOptions, is_url
+from .api_options import ApiOptions
 from .connector import Connector, Credentials
 from .kubeconfig import KubeContext, checked_token
 from .time_limit import call_within

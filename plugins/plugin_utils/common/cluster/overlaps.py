@@ -9,7 +9,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ....module_utils.cluster.file import ClusterFileError
-from ....module_utils.cluster.lenient import mapping_in
+from ....module_utils.cluster.lenient import mapping_in, mappings_among
 from ....module_utils.messages import one_line, short_repr
 from ..libraries import controller_package
 
@@ -83,9 +83,8 @@ def _node_ranges(item: Mapping[str, Any]) -> Iterator[Range]:
     spec = mapping_in(item, "spec")
     for text in _strings(spec.get("podCIDRs")) or _strings([spec.get("podCIDR")]):
         yield _range(POD_CIDR, source, text)
-    addresses = mapping_in(item, "status").get("addresses")
-    for entry in addresses if isinstance(addresses, list) else ():
-        if isinstance(entry, dict) and entry.get("type") in ("InternalIP", "ExternalIP"):
+    for entry in mappings_among(mapping_in(item, "status").get("addresses")):
+        if entry.get("type") in ("InternalIP", "ExternalIP"):
             yield _range(NODE_NETWORK, source, entry.get("address"))
 
 

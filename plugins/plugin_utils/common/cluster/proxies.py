@@ -10,8 +10,9 @@ from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from urllib.parse import SplitResult, urlsplit
 
+from ....module_utils.cluster.api_client import is_url
 from ....module_utils.cluster.file import ClusterFileError
-from .api_options import ApiOptions, is_url
+from .api_options import ApiOptions
 
 _PORTS = {"http": 80, "https": 443, "socks5": 1080, "socks5h": 1080, "socks4": 1080, "socks4a": 1080}
 

@@ -22,6 +22,7 @@ from ....module_utils.cluster.listing import RESOURCES
 from ....module_utils.cluster.mistakes import meant_kind, mistyped_kinds
 from ....module_utils.cluster.reduce import reduce_items
 from ....module_utils.files.content import InputError, check_not_redacted
+from ....module_utils.messages import join_first
 from ..bundles.contents import Member, files_below, has_members, members_of
 from ..bundles.layouts import OBJECTS, is_bundle_archive, may_be_needed
 from ..vault import decrypted, use_vault_passwords
@@ -114,9 +115,8 @@ def _of_members(members: Sequence[Member], warnings: list[str]) -> Iterator[tupl
         warnings += mistyped_kinds(f"cluster: {one.file.title}", items or ())
         yield from ((one.file.title, item) for item in items or ())
     if skipped:
-        more = f" and {len(skipped) - _SHOWN} more" if len(skipped) > _SHOWN else ""
         warnings.append("cluster: skipped files that are no JSON or YAML files with objects of the cluster: "
-                        f"{', '.join(skipped[:_SHOWN])}{more}")
+                        f"{join_first(skipped, _SHOWN)}")
 
 
 def _load_member(member: Member, warnings: list[str]) -> list[Any] | None:

@@ -7,7 +7,10 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Iterator
+from itertools import zip_longest
 from typing import Any
+
+from ....module_utils.messages import join_first
 
 _MAX_NAMED = 6
 _MAX_LENGTH = 80
@@ -19,21 +22,15 @@ def changed_fields(path: str, old: Any, new: Any) -> Iterator[str]:
         for key in {**old, **new}:
             yield from changed_fields(f"{path}.{key}" if path else key, old.get(key), new.get(key))
     elif isinstance(old, list) and isinstance(new, list):
-        for index in range(max(len(old), len(new))):
-            yield from changed_fields(f"{path}[{index}]", _item(old, index), _item(new, index))
+        for index, (before, after) in enumerate(zip_longest(old, new)):
+            yield from changed_fields(f"{path}[{index}]", before, after)
     elif old != new:
         yield f"{path} was {_text(old)}, is {_text(new)}"
 
 
 def first_of(texts: Iterable[str], separator: str = ", ") -> str:
     """Return the first texts, each once, and the number of the others."""
-    unique = list(dict.fromkeys(texts))
-    more = len(unique) - _MAX_NAMED
-    return separator.join(unique[:_MAX_NAMED]) + (f" and {more} more" if more > 0 else "")
-
-
-def _item(values: list[Any], index: int) -> Any:
-    return values[index] if index < len(values) else None
+    return join_first(list(dict.fromkeys(texts)), _MAX_NAMED, separator)
 
 
 def _text(value: Any) -> str:

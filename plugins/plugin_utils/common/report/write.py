@@ -63,10 +63,10 @@ def write_page(page: Page, folder: Path, name: str) -> dict[str, str]:
 
 def tool_versions() -> dict[str, str]:
     """Return the versions of the collection and of Ansible, by name."""
-    return {"metal.nodenet": _collection_version(), "ansible-core": ansible_version}
+    return {"metal.nodenet": collection_version(), "ansible-core": ansible_version}
 
 
-def _collection_version() -> str:
+def collection_version() -> str:
     """Return the version in ``MANIFEST.json`` of an installed collection, or in ``galaxy.yml`` of a checkout."""
     try:
         return str(json.loads((COLLECTION / "MANIFEST.json").read_text())["collection_info"]["version"])
