@@ -22,6 +22,7 @@ CAUSES = {
     "b01-one-session-blocked": ["BGP", "port 179", "node1"],
     "b02-port-179-closed-everywhere": ["BGP", "port 179"],
     "b04-wrong-node-address": [r"172\.17\.0\.1", "node2"],
+    "b06-export-disabled": ["no route", "disableBGPExport"],
     "i01-protocol-4-dropped": ["IP in IP", "host_firewall"],
     "i02-tunl0-down": ["tunl0 is down"],
     "i06-pods-mtu-1500-no-icmp": ["MTU 1500", "ICMP"],
@@ -43,6 +44,7 @@ CAUSES = {
     "o18-other-backend-old-chains": ["backend", "legacy", "shop/api-1"],
     "o21-floating-ip-rule-deleted": [r"203\.0\.113\.7", "floating"],
     "o22-service-loop": ["serviceLoopPrevention"],
+    "o23-four-faults": [r"203\.0\.113\.64/26", "node1, not to node3", "shop/cart-1 leads to default/tool-1"],
     "p01-host-policy-cuts-dns": ["node-firewall", "host endpoint"],
     "p02-do-not-track-hits-pods": ["fast-sql", "doNotTrack"],
     "t01-session-to-router-blocked": ["router", "port 179"],
@@ -51,6 +53,8 @@ CAUSES = {
     "w03-wrong-allowed-ips": ["allowed IPs", r"10\.244\.1\.0/24"],
     "w04-without-address": ["flannel-wg has no address"],
 }
+#: The nodes do not tell what becomes of the packets for these addresses.
+OPEN = {"o23-four-faults": ("198.51.100.10", "10.244.1.50")}
 #: In these states, a NetworkPolicy stops the probes that fail. No other state may blame one.
 WITH_POLICY = ("healthy", "n01", "o01", "o03", "o05", "o17", "p01", "p04")
 
@@ -77,6 +81,8 @@ def _contradiction(state, probe, answer):
         # The question has no size, so the probes with small and with large replies get the same answer.
         is_named = "large packets are lost" in answer.summary and "MTU" in answer.details[0][1]
         return "" if answer.word == "partly" and is_named else "large packets are lost because of the MTU"
+    if answer.word == "unknown" and probe["address"] in OPEN.get(state, ()):
+        return ""
     if answer.word != ("yes" if probe["answered"] else "no"):
         return f"{probe['answered']} of {probe['sent']} connections were answered"
     if "network-policy" in codes and not state.startswith(WITH_POLICY):
@@ -123,3 +129,11 @@ def test_the_cause_is_named(state, tmp_path):
     run, _findings = _verify(tmp_path)
     texts = ["\n".join(lines), " ".join(run.stdout.rpartition("PLAY RECAP")[2].split())]
     assert any(all(re.search(pattern, text) for pattern in CAUSES[state]) for text in texts), "\n\n".join(texts)
+
+
+@pytest.mark.slow
+def test_a_shared_address_and_a_pool_that_covers_a_host_are_named(tmp_path):
+    _probe, _answer, text = _explain_probes("o23-four-faults", tmp_path / "saves")[0]
+    assert "(198.51.100.0/24), so pods are not masqueraded" in text
+    _run, findings = _verify(tmp_path)
+    assert [finding["subject"] for finding in findings if finding["code"] == "address-conflict"] == [["shop/cart-1"]]

@@ -13,6 +13,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.node_state.from_file
 from support.calico_clusters import NODES, STATES, assemble, truth_of, warnings_of
 from support.explain import explain
 from support.network_audits import alarms_of, audit_states
+from support.tunnel_cluster import calico_object
 
 #: By state: the node, the code, and what the evidence says.
 OUTAGES = {
@@ -61,7 +62,7 @@ def test_the_cause_is_named(state, tmp_path):
 def test_no_outage_is_no_alarm(state, tmp_path):
     report = audit_states(*load(state, tmp_path), tmp_path)
     assert {code for _host, code in alarms_of(report)} == warnings_of(state)
-    assert all(summary["tunnel ends"]["ipv4"] for summary in report.summaries.values())
+    assert all(summary["tunnel ends"]["ipv4"] and "open ways" not in summary for summary in report.summaries.values())
 
 
 @pytest.mark.slow
@@ -93,6 +94,16 @@ def test_a_file_that_was_not_given_decides_nothing(state, suffix, command, tmp_p
     answer = explain(items, saved_states(tmp_path).get, "shop/cart-1", "10.96.0.81:80")
     assert (answer.word, [label for label, _text in answer.details]) == ("unknown", ["Missing"]), answer.details
     assert command in answer.details[0][1]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("more", "code"), [
+    ([], "no-peer-route"), ([calico_object("BGPPeer", "router", peerIP="192.0.2.254")], "pod-network-risk"),
+    ([calico_object("IPPool", "exported", cidr="10.245.0.0/16")], "pod-network-risk")])
+def test_a_mesh_that_exports_nothing_is_broken(more, code, tmp_path):
+    items, states = load("b06-export-disabled", tmp_path)
+    alarms = alarms_of(audit_states([*items, *more], states, tmp_path))
+    assert all("disableBGPExport" in alarms[node, code].evidence for node in NODES)
 
 
 def as_ipip(folder, items, without=""):

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from .checks import (
     address_conflicts,
+    arrivals,
     bgp_sessions,
     bound_addresses,
     client_addresses,
@@ -69,6 +70,7 @@ CHECKS = (
     tunnels.CHECK,
     reverse_path.CHECK,
     reply_paths.CHECK,
+    arrivals.CHECK,
     host_ports.CHECK,
     host_ports.FLOWS_CHECK,
     host_ports.FORMER_PORTS_CHECK,

@@ -31,7 +31,7 @@ RP_FILTER = Code("rp-filter", BROKEN, "packets arrive on another interface than 
                  "Correct the route to the source, or set rp_filter to 2 (loose) on this interface")
 MARTIAN = Code("martian", BROKEN, "the kernel drops packets that have a loopback address (sysctl `route_localnet`), or "
                "that arrive with an address of the node as their source (sysctl `accept_local`)",
-               "Use another address, or set the sysctl to 1")
+               "Use another address, or set the sysctl to 1 only for the interface that needs it")
 LINK_DOWN = Code("link-down", BROKEN, "a link that the packets need is switched off or has no carrier",
                  "Bring the link up, and restore any routes that it has lost. If it is no longer in use, remove the "
                  "routes that lead through it")

@@ -25,7 +25,7 @@ NO_LOCAL_ENDPOINTS = Code(
     "the node", "Use a node that has an endpoint, or set the traffic policy to Cluster")
 RESTRICTED = Code(
     "restricted", NOTE, "a firewall, a route or `loadBalancerSourceRanges` close node ports, external IPs, or "
-    "endpoints that are not pods", "Allow this traffic, unless that is intended")
+    "endpoints that are not pods", "Unless that is intended, allow this port for the clients that need it")
 
 
 class Intent(NamedTuple):

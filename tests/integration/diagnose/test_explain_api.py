@@ -11,6 +11,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.nam
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
 from support.calico_clusters import assemble
 from support.cluster_api import PATHS, TOKEN, api_server
+from support.workloads import pod
 
 SOURCE = "10.244.1.20"
 EDGE = {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "name": "edge"},
@@ -20,7 +21,8 @@ EDGE = {"apiVersion": "v1", "kind": "Pod", "metadata": {"namespace": "shop", "na
 
 @pytest.fixture(scope="module")
 def items(tmp_path_factory):
-    return [*assemble("o20-floating-ip-works", tmp_path_factory.mktemp("saves")), EDGE]
+    return [*assemble("o20-floating-ip-works", tmp_path_factory.mktemp("saves")), EDGE,
+            pod("calico-node-1", "192.0.2.11", labels={"k8s-app": "calico-node"}, hostNetwork=True)]
 
 
 @pytest.fixture
@@ -58,6 +60,10 @@ def test_a_destination_is_recognised(server, items, destination, title):
     assert question.destination.title.startswith(title)
     assert (question.source.title, question.destination.frontends, question.endpoints) == (
         "pod shop/cart-1", complete.destination.frontends, complete.endpoints)
+
+
+def test_the_pod_of_the_cni_is_read(server):
+    assert "calico-node-1" in [read.name for read in _ask(server, "shop/api").workloads.by_node["node1"].pods]
 
 
 def test_the_role_of_the_manual_is_enough(server):

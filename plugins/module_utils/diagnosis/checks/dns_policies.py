@@ -33,7 +33,7 @@ from .policy_sets import SET_LACKS_POD, lacking_set
 
 DNS_DENIED = Code("dns-denied", WARNING, "a network policy keeps some pods from the DNS of the cluster",
                   "Allow UDP and TCP port 53 between these pods and the DNS pods, unless they need no names")
-_FIX_FOR_ALL = "Allow UDP and TCP port 53 from all pods to the DNS pods, or exclude these from the policy"
+_FIX_FOR_ALL = "Allow UDP and TCP port 53 from all pods to the DNS pods"
 #: The number of DNS pods that each pod tries, and of pods of other nodes that try a DNS pod of this one.
 _MOST_SERVERS, _MOST_REMOTE_PODS = 3, 50
 _POLICY_CHAINS = tuple(prefix for engine in ENGINES for prefix in engine.policy_chains)
@@ -169,7 +169,7 @@ def _cause(denial: Denial, all_pods: str = "") -> Cause:
         f"{names} {'allow' if denial.policies[1:] else 'allows'} no {direction}")
     fix = ""
     if denial.host_interface:
-        fix = f"Allow the networks of the pods, at least to UDP and TCP port 53, {denial.where_to_allow}"
+        fix = f"Allow UDP and TCP port 53 from the networks of the pods to the DNS pods {denial.where_to_allow}"
     elif denial.where_to_allow:
         fix = f"Allow UDP and TCP port 53 to the DNS pods {denial.where_to_allow}"
     if all_pods:

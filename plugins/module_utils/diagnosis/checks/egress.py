@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from ...cluster.workloads import Pod
-from ...finding import Finding
+from ...finding import Code, Finding
 from ...netfilter.kernel.routes import OVERLAYS
 from ...node_state.parts.network import NETWORK
 from ...text_enum import TextEnum
@@ -26,7 +26,7 @@ from ...trace.model.values import address_number
 from ..cause import UNCERTAIN, Cause, Status
 from ..check import Check, Hop
 from ..clients import INTERNET, Client, host_in
-from ..drops import BLOCKED
+from ..drops import BLOCKED, REPLY_NOT_TRANSLATED
 from ..frontends import OUTSIDE_HOST
 from ..judge import judge
 from ..masquerading import (
@@ -44,6 +44,7 @@ from ..pod_network.network import PodNetwork
 from ..policies.denial import NETWORK_POLICY
 from ..summary import Fact
 from ..view import NodeView
+from ..way_back import unreturned_replies
 
 TOPIC = "egress"
 _HTTPS = 443
@@ -104,12 +105,22 @@ def _findings(causes: Sequence[tuple[PodPool | None, Cause]]) -> Iterator[Findin
         # A rule that exempts single pods is intended.
         contradicts_pool = cause.code == MASQUERADE_MISSING and pool not in masquerading
         follows_pool = cause.code == POD_ADDRESS_KEPT and pool is not None and not pool.nat_outgoing
-        if contradicts_pool or follows_pool or cause.code == POD_OUTSIDE_POOLS:
+        if _concerns_replies(cause) or contradicts_pool or follows_pool or cause.code == POD_OUTSIDE_POOLS:
             yield cause.finding()
 
 
+def _concerns_replies(cause: Cause) -> bool:
+    """Return whether a pod is masqueraded, but with an address that may not lead back."""
+    return cause.in_reply and cause.code in (UNCERTAIN, REPLY_NOT_TRANSLATED)
+
+
+def _by_code(results: Sequence[_Result]) -> dict[Code, Cause]:
+    return {POD_MASQUERADED if _concerns_replies(cause) else cause.code: cause
+            for _pod, cause in reversed(results) if cause}
+
+
 def _summary(view: NodeView, routing: Routing, results: Sequence[_Result]) -> Egress | None:
-    by_code = {cause.code: cause for _pod, cause in reversed(results) if cause}
+    by_code = _by_code(results)
     if cause := by_code.get(POD_MASQUERADED):
         return Egress(EgressState.MASQUERADED, chain=cause.step.chain if cause.step else "")
     if MASQUERADE_MISSING in by_code:
@@ -172,6 +183,8 @@ def _source_cause(view: NodeView, branch: Branch) -> Cause:
     if not branch.new_source and network.hiding_cni:
         return Cause(UNCERTAIN, f"{network.hiding_cni.title} may masquerade pods with {network.hiding_cni.hidden_in}, "
                      "which are not evaluated", outcome=Status.UNKNOWN)
+    if lost := unreturned_replies(view, branch):
+        return lost
     outcome = Status.WORKS if _is_routed(view, branch, branch.with_original_source().packets.source) else Status.UNKNOWN
     for cni in network.all_cnis:
         if cause := cni.source_cause(view, branch, outcome):
@@ -196,14 +209,30 @@ def _is_routed(view: NodeView, branch: Branch, source: Ranges) -> bool:
     return view.network.is_announced_to_router
 
 
+def _leaving_cause(hop: Hop) -> Cause | None:
+    """Return what decides about the source of a request that passes the last known node."""
+    view, branch = hop.view, hop.exchange.request.branch
+    is_from_pod = hop.source_node == view.node_name and not intersect(hop.sent.source, view.hosts)
+    if intersect(branch.packets.destination, view.pod_networks):
+        return _covering_pool(view, branch) if is_from_pod and not hop.destination_pod else None
+    if is_from_pod and (branch.original or hop.intent.frontend_kind == OUTSIDE_HOST):
+        return _source_cause(view, branch)
+    return unreturned_replies(view, branch)
+
+
+def _covering_pool(view: NodeView, branch: Branch) -> Cause | None:
+    """Return a remark if requests for an address in a pool go to the gateway, and are not masqueraded."""
+    pool = view.network.pool_of(branch.packets.destination[0])
+    if pool is None or branch.new_source or branch.route is None or not view.network.is_missing(branch.route):
+        return None
+    return Cause(POD_ADDRESS_KEPT, f"the destination is in IPPool {pool.name} ({pool.network}), so pods are not "
+                 "masqueraded. A host outside the cluster needs a route to them", outcome=Status.WORKS)
+
+
 def _of_hop(hop: Hop) -> Iterator[Cause]:
     view, request = hop.view, hop.exchange.request
-    is_from_pod = hop.source_node == view.node_name and not intersect(hop.sent.source, view.hosts)
-    is_for_outside = not (request.is_local or hop.destination_node
-                          or intersect(request.branch.packets.destination, view.pod_networks))
-    if is_from_pod and is_for_outside and hop.exchange.works and (
-            request.branch.original or hop.intent.frontend_kind == OUTSIDE_HOST):
-        yield _source_cause(view, request.branch)
+    if hop.exchange.works and not request.is_local and not hop.destination_node:
+        yield from filter(None, [_leaving_cause(hop)])
     for node, address, pod in ((hop.source_node, hop.sent.source, hop.source_pod),
                                (hop.destination_node, request.branch.packets.destination, hop.destination_pod)):
         if pod and node not in ("", view.node_name) and (cause := _unrouted_pod(view.network, address, pod)):

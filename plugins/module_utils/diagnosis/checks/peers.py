@@ -16,27 +16,35 @@ from ...trace.model.values import address_number
 from ..cause import Cause, Status
 from ..check import Check, Hop
 from ..networks.cni import WIREGUARD
+from ..pod_network.agents import agent_fault
 from ..pod_network.bgp import sessions_of
 from ..pod_network.evidence import lacking_input
 from ..pod_network.facts import (
     ALLOWED_IPS,
     MOST,
+    NO_PEER_ROUTE,
+    OPEN_WAYS,
     PEER_FAULTS,
     POD_NETWORK_RISK,
     SIZES,
     TUNNEL_ENDS,
     TUNNEL_ENTRY,
+    TUNNEL_MISSING,
     Fault,
 )
 from ..pod_network.network import PodNetwork, has_routes
 from ..pod_network.node_address import address_cause
 from ..pod_network.peer_route import PeerRoute
-from ..pod_network.summaries import sizes, tunnel_ends
+from ..pod_network.summaries import open_ways, sizes, tunnel_ends
 from ..summary import Fact
 from ..view import NodeView
 
 #: So many peers with the same kind of fault get a finding of their own. The others share one.
 _NAMED = 3
+#: The faults that the agent of the CNI repairs.
+_OF_AGENT = (TUNNEL_MISSING, TUNNEL_ENTRY, NO_PEER_ROUTE)
+_START_AGENT = ("Find out with `kubectl describe pod` why the CNI's pod does not run on this node. It must be able to "
+                "start without the pod network and the cluster's DNS")
 
 
 def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
@@ -59,14 +67,26 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
     lacking = (lacking_input(network, layer) for to_peer in routes for layer in to_peer.layers)
     yield from (cause.finding() for cause in dict.fromkeys(filter(None, lacking)))
     yield Fact(PEER_FAULTS, list(dict.fromkeys(_faults(network, own, routes, reported)))[:MOST])
-    yield Fact(TUNNEL_ENDS, tunnel_ends(network, routes))
+    yield from _facts(view, routes)
+
+
+def _facts(view: NodeView, routes: Sequence[PeerRoute]) -> Iterator[Fact]:
+    yield Fact(TUNNEL_ENDS, tunnel_ends(view.network, routes))
     if mtus := sizes(view, routes):
         yield Fact(SIZES, mtus)
+    ways = open_ways(view, routes)
+    if ways.total:
+        yield Fact(OPEN_WAYS, ways)
 
 
 def _explained(network: PodNetwork, to_peer: PeerRoute) -> PeerRoute:
-    sessions = sessions_of(network)
-    return sessions.explained(to_peer) if sessions else to_peer
+    """Add why the CNI has not done its part."""
+    if sessions := sessions_of(network):
+        to_peer = sessions.explained(to_peer)
+    cause = to_peer.cause
+    if cause and cause.code in _OF_AGENT and (fault := agent_fault(network)):
+        return to_peer._replace(cause=cause._replace(text=f"{cause.text}. {fault}", fix=_START_AGENT))
+    return to_peer
 
 
 def _has_pods(view: NodeView, to_peer: PeerRoute) -> bool:

@@ -122,10 +122,7 @@ def _of_hop(hop: Hop) -> Iterator[Cause]:
     if denial.direction != INGRESS or not seen:
         return
     cause_with_source = cause._replace(text=cause.text + _about_source(hop, seen))
-    if _is_tunnel_address(hop, seen):
-        yield cause_with_source._replace(fix=f"{cause.fix}. Allow the source {seen}, and the address that each other "
-                                             "node has in the pod network")
-    elif cause_with_source != cause:
+    if cause_with_source != cause:
         yield cause_with_source
 
 

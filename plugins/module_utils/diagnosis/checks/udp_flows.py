@@ -17,7 +17,8 @@ from ..check import Check, Hop
 from ..frontends import CLUSTER_IP, EXTERNAL_KINDS
 from ..view import NodeView
 
-_DELETE = "Delete the flows: conntrack -D -p udp --orig-dst ADDRESS"
+_COMMAND = "Delete the flows: conntrack -D -p udp --orig-dst {} --orig-port-dst {} --reply-src {}"
+_DELETE = _COMMAND.format("ADDRESS", "PORT", "OLD_ENDPOINT")
 DEAD_FLOWS = Code("dead-flows", BROKEN,
                   "unanswered UDP flows of a service or a host port do not lead to one of its pods", _DELETE)
 OLD_FLOWS = Code("old-flows", WARNING, "UDP flows lead to an address that is not an endpoint of the service, but were "
@@ -90,7 +91,7 @@ def causes_on_hop(hop: Hop, stale: Iterable[StaleFlows]) -> Iterator[Cause]:
     for _subject, flows, cause in stale:
         if (single(address_number(flows.address)), single(flows.port)) == (
                 hop.sent.destination, hop.sent.destination_port):
-            yield cause._replace(fix=cause.fix or _DELETE.replace("ADDRESS", flows.address))
+            yield cause._replace(fix=cause.fix or _COMMAND.format(flows.address, flows.port, flows.target))
 
 
 def _has_udp(view: NodeView) -> bool:

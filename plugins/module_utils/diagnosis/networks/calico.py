@@ -24,7 +24,7 @@ from ..masquerading import POD_OUTSIDE_POOLS
 from ..pod_network.facts import POD_GATEWAY
 from ..pod_network.node_routes import NodeRoutes
 from . import calico_nat
-from .calico_bgp import bgp_setup, expected_without_tunnel
+from .calico_bgp import bgp_setup, expected_without_tunnel, unexported
 from .cni import (
     IPIP,
     VXLAN,
@@ -52,6 +52,7 @@ class Calico(Cni):
     title = "Calico"
     pod_links = ("cali",)
     agents = FELIX_PROGRAMS
+    agent_label = "k8s-app=calico-node"
     routing_daemons = ("bird", "bird6")
     address_setting = "IP_AUTODETECTION_METHOD"
     allows_nat = False
@@ -90,7 +91,7 @@ class Calico(Cni):
         if pool is None:
             return None
         if not pool.tunnel:
-            return expected_without_tunnel(routes.view, bgp) if pool.is_announced else None
+            return expected_without_tunnel(routes.view, bgp) if pool.is_announced else unexported(pool, self.pools, bgp)
         # Felix itself writes the routes of VXLAN.
         by_bgp = pool.tunnel == IPIP and bgp is not None
         own_subnet = routes.view.addresses([self._subnet(routes.node)])

@@ -5,13 +5,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 
 from ...cluster.kinds import kinds_read
 from ...felix.detect.selector import selects
 from ...trace.model.ranges import intersect
 from ..family_view import FamilyView
-from .cni import IPIP, VXLAN, BgpSetup, Cni, ExpectedRoute, canonical_address, field_of
+from .cni import IPIP, VXLAN, BgpSetup, Cni, ExpectedRoute, PodPool, canonical_address, field_of
 
 _BGP_PORT = 179
 #: The values of ``Route.protocol``.
@@ -44,6 +44,18 @@ def expected_without_tunnel(view: FamilyView, bgp: BgpSetup | None) -> ExpectedR
     has_router = not all(bgp.neighbours.values())
     has_routes_to_nodes = bool(intersect(view.pod_gateways, view.node_addresses))
     return ExpectedRoute(by_bgp=True, is_certain=not has_router and (bgp.is_certain or has_routes_to_nodes))
+
+
+def unexported(pool: PodPool, pools: Sequence[PodPool], bgp: BgpSetup | None) -> ExpectedRoute | None:
+    """Return the route to a block that has no tunnel, and that BGP does not announce to anybody."""
+    if bgp is None or not bgp.neighbours:
+        return None
+    # Sessions with a router, or for another pool, have a purpose even if static routes lead to these pods.
+    has_other_purpose = not all(bgp.neighbours.values()) or any(
+        other.is_announced and other.is_for_pods and not other.is_disabled for other in pools)
+    return ExpectedRoute(is_certain=not has_other_purpose,
+                         obstacle=f"IPPool {pool.name} has disableBGPExport, so no node announces its blocks",
+                         fix="Remove disableBGPExport from the pool, unless the gateway has static routes to the pods")
 
 
 def _needs_bgp(calico: Cni, view: FamilyView, has_bird_routes: bool) -> bool:

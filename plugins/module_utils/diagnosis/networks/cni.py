@@ -74,6 +74,9 @@ class ExpectedRoute(NamedTuple):
     by_bgp: bool = False
     #: False if the gateway could know these pods, too.
     is_certain: bool = True
+    #: The setting that keeps the CNI from giving the route, and how to change it. Usually empty.
+    obstacle: str = ""
+    fix: str = ""
 
 
 class BgpSetup(NamedTuple):
@@ -103,6 +106,8 @@ class Cni:
     #: The processes of which each node needs one, and those of its routing daemon.
     agents: tuple[str, ...] = ()
     routing_daemons: tuple[str, ...] = ()
+    #: The label of the pods of its agent, as a selector.
+    agent_label = ""
     #: The beginnings of the chains that masquerade pods, if it writes them alike on all nodes.
     masquerading_chains: tuple[str, ...] = ()
     #: What handles the packets of its pods where no trace sees them, such as ``eBPF programs``.

@@ -23,6 +23,7 @@ class Flannel(Cni):
 
     title = "flannel"
     agents = ("flanneld",)
+    agent_label = "app=flannel"
     masquerading_chains = ("FLANNEL-", "postrtg")
     address_setting = "--iface"
     uses_node_addresses = True

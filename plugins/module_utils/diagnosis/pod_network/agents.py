@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The part of the node state that tells with whom the routing daemons are connected."""
+"""Tells whether the agent of the CNI runs, and with whom the routing daemons are connected."""
 
 from __future__ import annotations
 
@@ -14,9 +14,24 @@ from contextlib import suppress
 from ...netfilter.kernel.programs import running_programs
 from ...node_state.part import Part
 from ...node_state.state import NodeState
-from ..networks.all_cnis import ROUTING_DAEMONS
+from ..networks.all_cnis import AGENTS, KUBELET, ROUTING_DAEMONS
+from .network import PodNetwork
 
 _ESTABLISHED = "01"
+
+
+def agent_fault(network: PodNetwork) -> str:
+    """Return a sentence if the agent of the CNI is known not to run; otherwise an empty text."""
+    cni, state = network.cni, network.view.state
+    if not cni.agents or state.read(AGENTS).intersection(cni.agents):
+        return ""
+    key, _equals, value = cni.agent_label.partition("=")
+    for pod in network.view.workloads.pods:
+        # Without the processes, a pod that runs may be unready because of the fault.
+        if pod.labels.get(key) == value and not pod.is_ready and (state.has(AGENTS) or pod.phase == "Pending"):
+            return f"{cni.agents[0]} does not run: its pod {pod.title} is not ready ({pod.unready_reason})"
+    # Without a kubelet, one program may contain all others, as k3s does.
+    return f"{cni.agents[0]} does not run" if KUBELET in state.read(AGENTS) else ""
 
 
 def _connections(_node: NodeState) -> list[str] | None:

@@ -8,7 +8,7 @@ The checks look for faults that somebody has thought of. These functions accept 
 
 from __future__ import annotations
 
-from ...netfilter.kernel.routes import PAIRS
+from ...netfilter.kernel.routes import PAIRS, Route
 from ...node_state.parts.neighbours import FDB, NEIGHBOURS
 from ...node_state.parts.wireguard import WIREGUARD_DEVICES
 from ...trace.model.ranges import Ranges, interface_names, intersect
@@ -20,13 +20,20 @@ from .network import PodNetwork
 from .peer_route import PeerRoute
 
 #: Kinds of links that hand a packet to the network as it is. Hardware has no kind.
-_UPLINKS = ("", "veth", "bridge", "bond", "team", "vlan", "macvlan", "ipvlan", "dsa", "ipoib")
+UPLINKS = ("", "veth", "bridge", "bond", "team", "vlan", "macvlan", "ipvlan", "dsa", "ipoib")
+#: The values of ``Route.protocol`` for Zebra, BIRD, Babel, BGP, IS-IS, OSPF and RIP.
+_LEARNED = (11, 12, 42, 186, 187, 188, 189)
 TRY_IT = "Test a real connection with nodenet_connect"
 
 
 def open_cause(text: str, fix: str = TRY_IT) -> Cause:
     """Return the cause of a hop that is neither shown nor refuted."""
     return Cause(NOT_DIAGNOSED, text, outcome=Status.UNKNOWN, fix=fix)
+
+
+def is_learned(route: Route) -> bool:
+    """Return whether a neighbour has announced this very network, and not just any."""
+    return route.protocol in _LEARNED and not route.network.endswith("/0")
 
 
 def hidden_dataplane(network: PodNetwork) -> Cause | None:
@@ -91,6 +98,6 @@ def unknown_link(network: PodNetwork, to_peer: PeerRoute) -> Cause | None:
         for name in (uplink, *stack.below(uplink)):
             # Other ports of a bridge, such as those of virtual machines, lead to no node.
             is_side_port = name != uplink and network.kind_of(name) in ("tun", "dummy")
-            if network.kind_of(name) not in _UPLINKS and not is_side_port:
+            if network.kind_of(name) not in UPLINKS and not is_side_port:
                 return open_cause(f"the {network.kind_of(name)} link {name} is not evaluated")
     return None

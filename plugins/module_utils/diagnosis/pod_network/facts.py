@@ -43,6 +43,8 @@ TUNNEL_ENDS, SIZES = "tunnel ends", "sizes"
 PEER_FAULTS, LINK_FAULTS, FIREWALL_FAULTS = FAULTS = ("peer faults", "link faults", "firewall faults")
 #: Also a list of ``Fault``: why peers cannot learn the routes to this node's pods.
 BGP_FAULTS = "bgp faults"
+#: ``OpenWays``. A node that has none leaves it out.
+OPEN_WAYS = "open ways"
 #: The most entries that a list in a summary has.
 MOST = 16
 
@@ -56,6 +58,14 @@ class Fault(NamedTuple):
     text: str
     #: Empty if the node has reported the fault. Otherwise, it counts only if the peer has pods in this network.
     network: str = ""
+
+
+class OpenWays(NamedTuple):
+    """The peers of which the model shows neither that packets reach their pods, nor that they do not."""
+
+    #: The first ones after this node in the order of names, and the number of all.
+    peers: Sequence[str]
+    total: int
 
 
 class Tunnel(NamedTuple):

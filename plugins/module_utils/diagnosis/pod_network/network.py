@@ -99,7 +99,7 @@ class PodNetwork(NodeRoutes):
         """Return the route that the CNI must give to these pods; None if it may leave that to the gateway."""
         return self.cni.expected_route(self, self.bgp, to_peer.peer, to_peer.address)
 
-    @property
+    @cached_property
     def is_announced_to_router(self) -> bool:
         """Whether the node is configured to tell a router about its pods."""
         if self.bgp is None or all(self.bgp.neighbours.values()):

@@ -18,10 +18,10 @@ from ...trace.model.ranges import Ranges, contains, interface_names, only, singl
 from ...trace.model.routing import RECEIVED, UNICAST
 from ...trace.model.rules import ACCEPT
 from ...trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
-from ..cause import Cause
+from ..cause import Cause, Status
 from ..drops import NO_ROUTE
 from ..networks.cni import IPIP, TUNNEL_TITLES, VXLAN, ExpectedRoute
-from .facts import NO_PEER_ROUTE, TUNNEL_MISSING
+from .facts import NO_PEER_ROUTE, POD_NETWORK_RISK, TUNNEL_MISSING
 from .network import PodNetwork
 from .peer_route import PeerRoute
 from .tunnel_follower import TunnelFollower
@@ -136,7 +136,7 @@ class PeerRoutes:
         instead = f"the gateway {route.gateway}" if route.gateway else ", ".join(route.interfaces)
         text += f", so their packets go to {instead}"
         if expected:
-            return to_peer.stopped(NO_PEER_ROUTE, text) if expected.is_certain else to_peer.at_risk(text)
+            return to_peer._replace(cause=_lacking(expected, text))
         if self._has_overlay and not network.pool_of(to_peer.address):
             return to_peer.stopped(NO_PEER_ROUTE, text)
         return to_peer
@@ -155,3 +155,12 @@ class PeerRoutes:
         """Whether some pods of other nodes are reached through a tunnel. Then the gateway does not know any."""
         return any(self._network.kind_of(name) in (VXLAN, IPIP)
                    for route in self._view.pod_routes if route.gateway for name in route.interfaces)
+
+
+def _lacking(expected: ExpectedRoute, text: str) -> Cause:
+    """Return the cause for a route that the CNI has not given."""
+    if expected.obstacle:
+        text += f". {expected.obstacle}"
+    if expected.is_certain:
+        return Cause(NO_PEER_ROUTE, text, fix=expected.fix)
+    return Cause(POD_NETWORK_RISK, text, outcome=Status.UNKNOWN, fix=expected.fix)

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 
 from ...netfilter.model import IPV6
 from ...node_state.parts.wireguard import WIREGUARD_DEVICES
@@ -15,13 +15,14 @@ from ...trace.model.packets import RELATED, Branch, Packets
 from ...trace.model.ranges import ANY, intersect, single
 from ...trace.model.routing import UNICAST
 from ...trace.model.values import address_number, network_ranges, protocol_number
-from ..cause import Status
+from ..cause import Cause, Status
 from ..clients import PODS, find_clients
 from ..drops import BLOCKED
 from ..judge import judge
 from ..networks.cni import IPIP, VXLAN, WIREGUARD
 from ..view import NodeView
-from .facts import MOST, Entry, Exit, Sizes, Tunnel, TunnelEnds
+from .evidence import hidden_dataplane, is_learned, unknown_link
+from .facts import MOST, Entry, Exit, OpenWays, Sizes, Tunnel, TunnelEnds
 from .network import PodNetwork
 from .peer_route import PeerRoute
 
@@ -93,6 +94,43 @@ def _is_unusual(network: PodNetwork, entry: Entry) -> bool:
     if entry.is_published is False:
         return True
     return bool(entry.tunnel.mac) and network.cni.usual_mac(entry.peer) not in ("", entry.tunnel.mac)
+
+
+def open_ways(view: NodeView, routes: Sequence[PeerRoute]) -> OpenWays:
+    """Return the peers with endpoints to which these routes are neither shown nor refuted."""
+    network, peers = view.network, set()
+    #: By the links of a route. Most peers have the same.
+    doubts: dict[Hashable, Cause | None] = {}
+    for to_peer in (*(route for route in routes if route.endpoints), *_outside_known_networks(view)):
+        if to_peer.cause and to_peer.cause.outcome == Status.FAILS:
+            continue
+        links = tuple(tuple(layer.route.interfaces) for layer in to_peer.layers)
+        if links not in doubts:
+            doubts[links] = hidden_dataplane(network) or unknown_link(network, to_peer)
+        if to_peer.cause or doubts[links] or not _ends_at_peer(network, to_peer):
+            peers.add(to_peer.peer)
+    return OpenWays(sorted(peers, key=lambda peer: (peer < network.node, peer))[:MOST], len(peers))
+
+
+def _outside_known_networks(view: NodeView) -> Iterator[PeerRoute]:
+    """Yield a route for each peer whose endpoints are in no pod CIDR and no pool."""
+    network = view.network
+    known = {network.node, *network.endpoints.values()}
+    samples = {peer: address for address, peer in view.pod_endpoints.items() if peer not in known}
+    for peer, address in samples.items():
+        if peer in view.cluster.nodes and network.is_ready(peer) is not False:
+            yield view.peers.tunnels.follow(PeerRoute(peer, address, (), network.route_to(address)))
+
+
+def _ends_at_peer(network: PodNetwork, to_peer: PeerRoute) -> bool:
+    if to_peer.tunnel:
+        return to_peer.receiver == to_peer.peer
+    gateways = [gateway for gateway, _link in to_peer.route.next_hops]
+    if not gateways or not all(gateways):
+        return False
+    if all(to_peer.peer in network.nodes_with(gateway) for gateway in gateways):
+        return True
+    return is_learned(to_peer.route) or network.is_announced_to_router
 
 
 def sizes(view: NodeView, routes: Iterable[PeerRoute]) -> Sizes | None:

@@ -52,7 +52,8 @@ def calico_drop(drop: Cause, view: NodeView | None, exchange: Exchange, is_essen
         return blocked_range(step)._replace(in_reply=drop.in_reply)
     if "DefaultEndpointToHostAction" in step.rule:
         return drop._replace(code=drop.code if is_essential else RESTRICTED,
-                             fix="Set Felix's defaultEndpointToHostAction to Accept, so that pods reach their node")
+                             fix="Set Felix's defaultEndpointToHostAction to Return, and accept only this port "
+                                 "from pods in the chain INPUT. Accept would open all ports of the node to them")
     if drop.in_reply and "VXLAN" in step.rule:
         # This concerns only a client that happens to have the port of the tunnel.
         return drop._replace(code=UNCERTAIN)

@@ -21,7 +21,7 @@ from .denial import NETWORK_POLICY, denial_of, with_labels
 
 HOST_POLICY = Code(
     "host-policy", WARNING, "a policy for a host endpoint also denies the traffic between the pods of this node and "
-    "those of other nodes", "Allow the networks of the pods in the policy for the host endpoint")
+    "those of other nodes", "Allow traffic between the networks of the pods in the policy for the host endpoint")
 #: The number of clients, and of ports of Services, that are tried in each direction.
 _MOST_CLIENTS, _MOST_PORTS = 3, 10
 #: Protocol, address and port.

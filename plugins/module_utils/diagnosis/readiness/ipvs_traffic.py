@@ -83,7 +83,7 @@ def _traffic(before: IpvsView, after: NodeView) -> Iterator[Finding]:
             if new and not old and new.code != NETWORK_POLICY:
                 text = f"Connections to the {delivery.frontend_kind} fail: {new.evidence}"
                 yield at(ROUTE.finding(text) if new.code == NO_ROUTE else FIREWALL.finding(text)._replace(
-                    fix="Accept packets with the connection state DNAT there"), *where)
+                    fix="Accept packets to endpoints with the connection state DNAT there"), *where)
             elif old and not new and old.code == BLOCKED:
                 yield at(INPUT_RULES.finding(f"Connections to the {delivery.frontend_kind} get through, because they "
                                              f"pass FORWARD. Until then, {old.evidence}"), *where)

@@ -45,7 +45,7 @@ _HEALTH_CHECK = "health check node port"
 FIREWALL = Code(
     "firewall", WARNING, "kube-proxy no longer accepts packets before other rules drop them, such as Docker's policy "
     "of FORWARD. From IPVS mode, requests that did not pass FORWARD so far will do so",
-    "Accept packets with the connection state DNAT in the chain FORWARD")
+    "Accept packets with the connection state DNAT in the chain FORWARD, if they are for endpoints of Services")
 TRAFFIC = Code("traffic", WARNING, "from iptables mode: some new connections are treated differently, for a reason "
                "that has no code of its own",
                "Check whether clients of the service depend on that")

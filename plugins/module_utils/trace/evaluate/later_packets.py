@@ -96,6 +96,12 @@ class LaterPackets:
                     last = third.branch._replace(share=fourth.branch.share, assumptions=fourth.branch.assumptions)
                     yield (reply, End(ACCEPT, last)) if fourth.verdict == ACCEPT else (fourth,)
 
+    def replies(self) -> list[End]:
+        """Return the ends of the first reply alone."""
+        request = self._request.branch
+        opened = _Flow(self._first, request.connection_mark)
+        return [reply for reply, _flow in self._follow(request, opened, True, TCP_FLAGS["SYN"])]
+
     def _needs_rare_port(self, reply: End) -> bool:
         """Return whether a reply is lost only if masquerading picks one of a few ports, such as that of a tunnel."""
         lost = reply.branch.entered.destination_port

@@ -16,7 +16,9 @@ from ....module_utils.cluster.kinds import markers
 from ....module_utils.cluster.listing import RESOURCES, Pager
 from ....module_utils.cluster.reduce import has_calico
 from ....module_utils.cluster.workloads import POD
-from ....module_utils.diagnosis.networks.all_cnis import pool_networks
+from ....module_utils.diagnosis.networks.all_cnis import pool_networks, read_cnis
+from ....module_utils.diagnosis.networks.cni import CniSign, field_of
+from ....module_utils.netfilter.model import FAMILIES
 from ...common.cluster.api import CalicoUnavailable, Forbidden, list_resource
 from ...common.cluster.time_limit import TimeLimit
 from ...common.cluster.transport import connected
@@ -27,6 +29,7 @@ from .addresses import node_at, read_addresses, service_port_at
 from .names import SERVICE_LABEL, Names, Target
 from .pods import is_within, node_with_pod_cidr
 
+_MOST_AGENTS = 4
 _NO_PODS = "Pods could not be read. Allow the verb list for the resource pods"
 
 
@@ -109,12 +112,25 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
                 reader.pods(names.pod_namespace, f"metadata.name={names.pod}")
             elif names.address:
                 _read_pod_at(reader, names.address)
+            _read_agents(reader, names.node)
         except Forbidden as error:
             raise ClusterFileError(f"{error}. Allow the verb list for this resource") from None
     # Only Calico's rules name policies.
     resources = {kind: resource for kind, resource in WORKLOAD_RESOURCES.items() if kind != POD}
     policies = read_workloads(api, {**resources, **ROUTING_RESOURCES}, reader.notes, limit) if is_calico else []
     return [*reader.items, *policies, *reader.markers], list(dict.fromkeys(reader.notes))
+
+
+def _read_agents(reader: _Reader, source_node: str) -> None:
+    """Read the pods of the CNI on the nodes of the source and of some endpoints. They tell why a route is missing."""
+    items = reader.items
+    cnis = [cni for family in FAMILIES for cni in read_cnis(items, family) if cni.agent_label]
+    # The pod of the source was read last.
+    nodes = [source_node, *(field_of(item, "spec").get("nodeName") for item in reversed(items))]
+    with suppress(Forbidden, ClusterFileError):
+        for node in list(dict.fromkeys(filter(None, nodes)))[:_MOST_AGENTS]:
+            for label in sorted({cni.agent_label for cni in cnis if cni.sign(node, CniSign.NONE)}):
+                reader.select("Pod", label_selector=label, field_selector=f"spec.nodeName={node}")
 
 
 def _read_name(reader: _Reader, target: Target) -> None:

@@ -12,18 +12,17 @@ from ....module_utils.diagnosis.cause import Cause, Status
 from ....module_utils.diagnosis.checks.pod_routes import POD_ROUTE
 from ....module_utils.diagnosis.networks.cni import WIREGUARD
 from ....module_utils.diagnosis.pod_network.bgp import sessions_of
-from ....module_utils.diagnosis.pod_network.evidence import open_cause, unknown_link
+from ....module_utils.diagnosis.pod_network.entrances import Entrances, entrances_of
+from ....module_utils.diagnosis.pod_network.evidence import is_learned, open_cause, unknown_link
 from ....module_utils.diagnosis.pod_network.facts import ALLOWED_IPS, Tunnel
 from ....module_utils.diagnosis.pod_network.next_hops import entries_for, outdated_entry, silent_neighbour
 from ....module_utils.diagnosis.pod_network.peer_route import PeerRoute
 from ....module_utils.diagnosis.view import NodeView
-from ....module_utils.netfilter.kernel.routes import Neighbour, Route
+from ....module_utils.diagnosis.way_back import reply_drop
+from ....module_utils.netfilter.kernel.routes import Link, Neighbour, Route
 from ....module_utils.node_state.parts.wireguard import WIREGUARD_DEVICES, WireguardDevice
 from ....module_utils.trace.model.packets import Branch
 from ....module_utils.trace.model.ranges import only, single
-
-#: The values of ``Route.protocol`` for Zebra, BIRD, Babel, BGP, IS-IS, OSPF and RIP.
-_LEARNED = (11, 12, 42, 186, 187, 188, 189)
 
 
 class NodeEnd(NamedTuple):
@@ -51,6 +50,11 @@ class Departure(NamedTuple):
     doubt: Cause | None
     #: The entries of the next hops on the uplink.
     neighbours: Sequence[Neighbour]
+    #: The link of their route, if it has only one.
+    link: Link | None = None
+    #: For requests: the links on which replies can arrive, and what stops them on those that the trace has not used.
+    entrances: Entrances | None = None
+    reply_drops: Mapping[str, Cause | None] = {}
 
 
 def end_of(view: NodeView) -> NodeEnd | None:
@@ -77,8 +81,26 @@ def departure_of(view: NodeView, peer: str, branch: Branch) -> Departure | None:
     outer_sources = [text_of(tunnels.outer_packets(layer.tunnel, single(layer.carrier.address)).source[0])
                      for layer in to_peer.layers if layer.tunnel and layer.carrier]
     last = to_peer.layers[-1]
-    return Departure(text_of(source), text_of(destination), to_peer, outer_sources,
-                     to_peer.cause or unknown_link(network, to_peer), entries_for(network, last.route, last.address))
+    departure = Departure(text_of(source), text_of(destination), to_peer, outer_sources,
+                          to_peer.cause or unknown_link(network, to_peer),
+                          entries_for(network, last.route, last.address), network.links.get(to_peer.link))
+    if branch.is_reply or not to_peer.link:
+        return departure
+    entrances = entrances_of(network, peer)
+    return departure._replace(entrances=entrances, reply_drops={
+        link: reply_drop(view, branch, link) for link in entrances.names - {to_peer.link}})
+
+
+def returning_cause(request: Departure, reply: Departure) -> Cause | None:
+    """Return why the sender of a request drops a reply that arrives on another link."""
+    if request.entrances is None or reply.link is None:
+        return None
+    link = request.entrances.link_for(reply.link, request.to_peer.link)
+    cause = request.reply_drops.get(link)
+    if cause is None:
+        return None
+    return cause._replace(text=f"requests leave through {request.to_peer.link} with the source {request.source}, but "
+                               f"are answered on {link}, where {cause.text}")
 
 
 def crossing_cause(departure: Departure, sender: NodeEnd, receiver: NodeEnd) -> Cause | None:
@@ -103,8 +125,7 @@ def _on_uplink(route: Route, destination: str, receiver: NodeEnd) -> Cause | Non
     # That the network between the nodes carries their own addresses is named as not checked.
     if destination in receiver.addresses:
         return None
-    # A neighbour has announced this very network, and not just any.
-    if route.protocol in _LEARNED and not route.network.endswith("/0"):
+    if is_learned(route):
         return None
     for gateway, link in route.next_hops:
         if gateway in receiver.addresses or (gateway and receiver.is_announced_to_router):

@@ -21,7 +21,8 @@ from ....module_utils.netfilter.errors import NetfilterError
 from ....module_utils.node_state.state import NodeState
 from ....module_utils.reconcile.drift import NOT_MASQUERADED
 from ....module_utils.trace.model.values import network_ranges
-from .crossing import Departure, NodeEnd, crossing_cause, end_of
+from .crossing import Departure, NodeEnd, crossing_cause, end_of, returning_cause
+from .hidden_client import HiddenClient, hidden_client, with_hidden_client
 from .hops import Request, Way, ways_through
 from .nodes import open_node
 from .paths import Path, Problem, Visit
@@ -39,6 +40,8 @@ class _Arrival(NamedTuple):
     doubt: Problem | None = None
     #: How it has left the node before.
     departure: Departure | None = None
+    #: Why an earlier node has masqueraded it.
+    hidden: HiddenClient | None = None
 
 
 class Follower:
@@ -80,8 +83,8 @@ class Follower:
         try:
             view, notes, findings = open_node(self.question, node, state, params)
             # Different ways through the node before can end with the same request.
-            requests = {arrival.request.key: arrival.request for arrival in self._arrivals[node]}
-            ways = {key: list(ways_through(self.question, view, request)) for key, request in requests.items()}
+            distinct = {arrival.request.key: arrival for arrival in self._arrivals[node]}
+            ways = {key: self._ways(view, arrival) for key, arrival in distinct.items()}
             self._ends[node] = end_of(view)
         except NetfilterError as error:
             self.give_up(node, Cause(NOT_DIAGNOSED, f"the rules could not be evaluated: {error}"))
@@ -105,7 +108,7 @@ class Follower:
                 if crossing and crossing.cause.outcome == Status.FAILS:
                     self._end((*visits, visit), crossing)
                 else:
-                    self._leave((*visits, visit), way, arrival.doubt or crossing)
+                    self._leave((*visits, visit), way, arrival.doubt or crossing, self._hidden(view, arrival, way))
 
     def give_up(self, node: str, cause: Cause) -> None:
         """End the paths that wait for a node whose state is not available."""
@@ -115,6 +118,13 @@ class Follower:
             for problem in filter(None, (arrival.bypass, arrival.doubt and unread)):
                 self._remark(*problem)
             self._end((*arrival.visits, Visit(node)), arrival.doubt or unread)
+
+    def _ways(self, view: NodeView, arrival: _Arrival) -> list[Way]:
+        ways = ways_through(self.question, view, arrival.request)
+        return [with_hidden_client(self.question, view, arrival.request, way, arrival.hidden) for way in ways]
+
+    def _hidden(self, view: NodeView, arrival: _Arrival, way: Way) -> HiddenClient | None:
+        return arrival.hidden or hidden_client(self.question, view, way)
 
     def _end_unlearned(self, node: str) -> None:
         """End the paths that lack a route to a node's pods, with that node's reason if it has one."""
@@ -142,15 +152,17 @@ class Follower:
             return Problem(before.name, cause)
         if way.cause or way.reply is None:
             return None
-        cause = crossing_cause(way.reply, here, before)
-        return Problem(here.name, cause._replace(in_reply=True)) if cause else None
+        if cause := crossing_cause(way.reply, here, before):
+            return Problem(here.name, cause._replace(in_reply=True))
+        cause = returning_cause(arrival.departure, way.reply)
+        return Problem(before.name, cause) if cause else None
 
     def _routes_back(self, view: NodeView, request: Request, node: str) -> bool:
         routing = view.rules.routing
         return bool(routing and request.source and self.question.node_with(
             routing.route_to(network_ranges(request.source)).gateway) == node)
 
-    def _leave(self, visits: tuple[Visit, ...], way: Way, doubt: Problem | None) -> None:
+    def _leave(self, visits: tuple[Visit, ...], way: Way, doubt: Problem | None, hidden: HiddenClient | None) -> None:
         node, following, cause, bypass = way.visit.node, way.next_node, way.cause, None
         for remark in way.remarks:
             self._remark(node, remark)
@@ -179,7 +191,7 @@ class Follower:
         if not request.source:
             self._note(node, "The request is assumed to leave with the primary address of the node")
             request = request._replace(source=next(iter(self.question.addresses_of(node)), ""))
-        self._arrivals.setdefault(following, []).append(_Arrival(visits, request, bypass, doubt, way.departure))
+        self._arrivals.setdefault(following, []).append(_Arrival(visits, request, bypass, doubt, way.departure, hidden))
 
     def _note(self, node: str, text: str) -> None:
         self.notes.setdefault(text, set()).add(node)

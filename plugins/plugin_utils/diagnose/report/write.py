@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import time
 from collections.abc import Mapping
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
 
+from ansible import context
 from ansible.utils.display import Display
 
 from ....module_utils.finding import BROKEN, UNKNOWN
@@ -36,6 +38,7 @@ from .audit_file import audit_data, merge_audits, slice_stats
 from .audit_markdown import format_audit_markdown
 from .cases import audit_cases, readiness_cases
 from .cluster_findings import with_cluster_findings
+from .last_line import open_ways_line
 from .page import audit_page
 from .readiness import Readiness, format_readiness, read_readiness
 
@@ -77,7 +80,8 @@ def _report_audit(audit: Audit, arguments: Mapping[str, Any], about: dict[str, s
         paths = {**write_page(audit_page(audit, differing, about), dest, "verify.html"), "verify_json": path}
         write_private(path, (json.dumps(data, indent=1) + "\n").encode())
         paths["verify_md"] = str(dest / "verify.md")
-        write_private(paths["verify_md"], format_audit_markdown(audit, about, list(filter(None, notes))).encode())
+        remarks = [*filter(None, notes), *open_ways_line(audit)]
+        write_private(paths["verify_md"], format_audit_markdown(audit, about, remarks).encode())
         paths.update(write_junit(dest, VERIFY_REPORT, audit_cases(audit, fail_on, not_compared), about))
     *table, summary = format_audit(audit, display.columns)
     groups = [{"nodes": compact_hosts(hosts), "hosts": hosts, "verdict": found.verdict, "version": found.version,
@@ -85,7 +89,22 @@ def _report_audit(audit: Audit, arguments: Mapping[str, Any], about: dict[str, s
     return {"changed": False, "table": table, "summary": summary, "groups": groups, "stats": slice_stats(audit, data),
             "differing_hosts": audit.differing, "failed_hosts": audit.failed, **paths,
             "broken_hosts": audit.hosts_with(BROKEN), "failure": failure_message(audit, fail_on),
-            **print_report([*table, *notes, summary, *page_line(paths)])}
+            **print_report([*table, *notes, summary, *page_line(paths), *open_ways_line(audit, _host_options())])}
+
+
+def _host_options() -> list[str]:
+    """Return the options of this run that name hosts, user and cluster. Other variables can hold secrets."""
+    given, options = context.CLIARGS, []
+    for source in given.get("inventory") or ():
+        if os.path.exists(source) or "," in source:
+            options += ["-i", source.removeprefix(os.getcwd() + os.sep)]
+    for option, key in (("--limit", "subset"), ("--user", "remote_user")):
+        if given.get(key):
+            options += [option, given[key]]
+    for text in given.get("extra_vars") or ():
+        if re.fullmatch(r"(@|nodenet_(cluster_file|access)=)\S+", text):
+            options += ["-e", text]
+    return options
 
 
 def _report_readiness(found: Readiness, about: Mapping[str, str], dest: Path | None) -> dict[str, Any]:
