@@ -31,8 +31,8 @@ _BY_TYPE = {
     "str": "access ci frontend hosts overlaps pod_image pod_namespace rollback_run via source destination service "
            "node_name follow_token follow_state",
     "path": "archive dir plan probe_tasks saves follow_kubeconfig",
-    "paths": "cluster_file proposed proposed_deletions reports",
-    "list": "cluster_objects fail_on ignore node_networks probes refuse serial service_cidrs",
+    "paths": "cluster_file proposed proposed_deletions",
+    "list": "cluster_objects fail_on ignore node_networks probes refuse reports serial service_cidrs",
     "dict": "cluster_api select follow_conntrack_timeouts",
 }
 _TYPES = {name: kind for kind, names in _BY_TYPE.items() for name in names.split()}

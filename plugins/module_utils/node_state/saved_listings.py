@@ -130,7 +130,9 @@ def _is_main_table(routes: Sequence[Route], addresses: Sequence[tuple[str, str]]
         return False
     with_subnet = {name for name, address in addresses if name != "lo" and not address.endswith(("/32", "/128"))}
     routed = {name for route in routes for name in route.interfaces}
-    return with_subnet <= routed and any(route.protocol in (_KERNEL, _DHCP) for route in routes)
+    # A DHCP client can fill another table, too. But the kernel adds no route for an address without a subnet.
+    origins = (_KERNEL,) if with_subnet else (_KERNEL, _DHCP)
+    return with_subnet <= routed and any(route.protocol in origins for route in routes)
 
 
 def _merged_tables(tables: Sequence[tuple[str, int, list[SavedRoute]]]) -> list[SavedRoute]:

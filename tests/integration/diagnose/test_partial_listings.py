@@ -34,7 +34,8 @@ neigh add 2001:db8::12 lladdr 02:00:00:00:00:12 dev eth0 nud stale router
 neigh add proxy 192.0.2.7 dev eth0
 route add default via 192.0.2.1
 route add 10.244.2.0/24 via 10.244.2.0 dev flannel.1 onlink
-route add default via 192.0.2.2 table 6
+route add default via 192.0.2.2 table 6 proto dhcp
+route add 10.244.1.0/24 dev cni0 table 6
 route add blackhole 10.244.2.0/25 table 6
 rule add from 192.0.2.99 table 6
 link show eth0
@@ -165,6 +166,11 @@ def test_a_filter_that_only_the_command_line_shows_prevents_a_yes(save, files):
     state = save(files, "$ {}\n")
     assert state.lacking_network_commands("ipv4") or _unsaved_rules(state, "ipv4")
     assert not state.damaged_files()
+
+
+def test_a_table_without_its_command_is_not_added_to_the_main_table(save):
+    state = save({"ip-route": "ip route", "ip-rule": None, "routes": "ip route show table 6"})
+    assert "blackhole" not in {route.type for route in state.read(NETWORK).routes["ipv4"]}
 
 
 def test_one_set_is_not_taken_for_all(save):

@@ -3,7 +3,7 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Finds the entries that a node has.
 
-The rules decide about all that they can show, because Felix may have written them since the last run. The record of
+Entries come from the rules first, because Felix may have written these since the last run. The record of
 that run stands in for a family that was flushed. Otherwise it adds only what leaves the rules as they are.
 """
 

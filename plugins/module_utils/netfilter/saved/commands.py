@@ -25,6 +25,8 @@ _COMMAND = re.compile(rf"(?<![\w./@-]){LIST_COMMAND}[^;&]*")
 _REDIRECTION = re.compile(r"\d?>>?(?:&\d| *[^\s;|]+)| #.*")
 _keeps_all_lines = re.compile(r"(?:sudo )?(?:cat|tee|less|more|column)\b.*|jq(?: \.)?|sort|grep -v \^#").fullmatch
 _LONGEST_LINE = 2000
+#: Most lines of a large file begin like this, and need no slower test.
+_RULE_STARTS = ("-", ":", "\t\t", "add ")
 
 
 class ListCommand(NamedTuple):
@@ -70,7 +72,7 @@ def split_outputs(text: str) -> Iterator[CommandOutput]:
     """Yield the output of each command, with its command line."""
     output = CommandOutput(None, 1, [])
     for number, line in enumerate(text.split("\n"), 1):
-        if is_command_line(line.strip()):
+        if not line.startswith(_RULE_STARTS) and is_command_line(line.strip()):
             yield output
             output = CommandOutput(_command_in(line.strip()[:_LONGEST_LINE]), number, [])
         output.lines.append(line)
