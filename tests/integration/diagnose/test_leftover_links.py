@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.diagnosis.networks.all_cnis import CNIS
+from support.explain import explain, read_state
+from support.network_audits import audit_states
 from support.programs import running
 from support.seen import Seen, check_healthy
 from support.tunnel_cluster import CALICO, FLANNEL, HOST_GW
@@ -42,8 +44,9 @@ def test_an_unused_link_does_not_replace_kube_proxy(start_cluster):
     cluster = start_cluster(count=2)
     cluster.run("node1", "ip link add cilium_host up type bridge; iptables -t nat -F; iptables -t nat -X")
     assert not cluster.connects("client1", "10.96.0.2", seconds=0.1)
-    seen = Seen(cluster)
-    assert (seen.report.hosts["node1"].verdict, seen.explain().word) == ("differs", "no")
+    states = {"node1": read_state(cluster.nodes["node1"])}
+    assert audit_states(cluster.items, states, cluster.folder).hosts["node1"].verdict == "differs"
+    assert explain(cluster.items, states.get, "10.244.1.20", "default/web2").word == "no"
 
 
 @pytest.mark.slow
