@@ -10,7 +10,8 @@
 #   source             a pod as NAMESPACE/NAME, the name of a node, or an address
 #   destination        a Service or a pod as NAMESPACE/NAME or NAMESPACE/NAME:PORT, with the name or number of a port.
 #                      The prefix pod/ selects the pod if a Service has the same name. Or ADDRESS:PORT, with an IPv6
-#                      address in brackets. A number can have a protocol, as in 53/udp
+#                      address in brackets. Or DNS-NAME:PORT, which the source resolves. A number can have a
+#                      protocol, as in 53/udp
 #   service            another name for destination
 #   nodenet_frontend   for a Service: cluster_ip, node_port, load_balancer, external_ip, or the address of one of them
 #   nodenet_via        the node whose node port is used, or at which packets from outside arrive
@@ -52,16 +53,17 @@
       register: fleet_question
 
     # Each node tells which one comes next. While the loop runs, fleet_read is the result for the node before.
-    # A node is read once, and has up to nine steps in which it watches real packets.
+    # A node is read once, can resolve a name, and has up to ten steps in which it follows real packets.
     - name: Read the nodes that the request reaches
       metal.nodenet.explain_step:
         question: "{{ fleet_question.question }}"
         read: "{{ fleet_next.node }}"
+        cluster: "{{ fleet_source }}"
       delegate_to: "{{ fleet_next.host }}"
       become: true
       vars:
         fleet_next: "{{ (fleet_read | default(fleet_question)).unread[0] }}"
-      loop: "{{ range(1, (10 * nodenet_max_nodes | default(10) | int if fleet_question.unread else 0) + 1) | list }}"
+      loop: "{{ range(1, (12 * nodenet_max_nodes | default(10) | int if fleet_question.unread else 0) + 1) | list }}"
       loop_control:
         break_when: fleet_read.unread | default([]) | length == 0
       register: fleet_read

@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import os
-from functools import cached_property
+from functools import cached_property, partial
 from typing import Any
 
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
@@ -47,7 +47,8 @@ from ..plugin_utils.diagnose.explain.nodes import proxy_params, state_request
 from ..plugin_utils.diagnose.explain.page import render_answer
 from ..plugin_utils.diagnose.explain.probes import Probes
 from ..plugin_utils.diagnose.explain.progress import Progress
-from ..plugin_utils.diagnose.explain.question import look_up
+from ..plugin_utils.diagnose.explain.question import Question, look_up
+from ..plugin_utils.diagnose.explain.resolving import NameLookup
 from ..plugin_utils.diagnose.pod_access.client import delete_pods
 from ..plugin_utils.diagnose.pod_access.connection import use_pod
 
@@ -73,7 +74,7 @@ class ActionModule(ActionBase):
         try:
             with no_garbage_collection(), tracebacks_to(Display().vvv):
                 progress = Progress.load(options["question"]) if options["question"] else self._start(options)
-                result: dict[str, Any] = self._read(progress, options["read"]) if options["read"] else {}
+                result = self._read(progress, options["read"], options["cluster"]) if options["read"] else {}
                 unread = progress.advance(self._host_of, self._params_of) or progress.watch(self._host_of, _show)
                 result.update(question=progress.name,
                               unread=[{"node": node, "host": host} for node, host in unread.items()])
@@ -123,7 +124,20 @@ class ActionModule(ActionBase):
         if options["watch"] and (question.destination.problem or question.frontend.protocol not in (TCP, UDP)):
             raise ValueError(f"watch: {question.destination.title} has no address for TCP or UDP")
         probes = Probes.of(question, options["watch"]) if connect or options["watch"] else None
-        return Progress(Follower(question), saves, probes, options["max_nodes"], options["dest"])
+        return Progress(Follower(question), saves, probes, options["max_nodes"], options["dest"],
+                        self._name_lookup(names, question, items, saves))
+
+    def _name_lookup(self, names: Names, question: Question, items: list[Any], saves: str | None) -> NameLookup | None:
+        if not names.target.host_name:
+            return None
+        if saves or not self._host_of(question.source.node):
+            raise names.target.error(f"{names.target.host_name} is resolved on {question.source.node}, which this run "
+                                     "does not access. Give ADDRESS:PORT")
+        return NameLookup(names, question, items)
+
+    def _question(self, cluster: dict[str, Any], names: Names) -> Question:
+        items, notes = self._objects(names, cluster)
+        return look_up(names, items, notes=notes)
 
     def _objects(self, names: Names, cluster: dict[str, Any]) -> tuple[list[Any], list[str]]:
         """Return the objects of the cluster, and notes about them."""
@@ -143,8 +157,12 @@ class ActionModule(ActionBase):
             return read_objects(names, value)
         return load_cluster(find_on_controller(self, name, value)) if name == "file" else value, []
 
-    def _read(self, progress: Progress, node: str) -> dict[str, Any]:
+    def _read(self, progress: Progress, node: str, cluster: dict[str, Any]) -> dict[str, Any]:
         has_pod = use_pod(self, Variables.of_task(self, self._variables), self._variables, node)
+        if lookup := progress.lookup:
+            progress.follower = lookup.follower(self._send(lookup.request), partial(self._question, cluster))
+            progress.lookup = None
+            return {}
         if node in progress.requests:
             progress.results[node] = self._send(progress.requests.pop(node))
             return {}

@@ -27,6 +27,7 @@ options:
       - A Service or a pod as C(NAMESPACE/NAME), or as C(NAMESPACE/NAME:PORT) with the name or number of a port. If both
         have this name, it means the Service. The prefixes C(service/) and C(pod/) select one kind.
       - Or any address as C(ADDRESS:PORT), with an IPv6 address in brackets.
+      - Or a name in DNS as C(NAME:PORT). The source resolves it in the first step with O(read), which needs O(cluster).
       - A number can have a protocol, as in C(53/udp).
     type: str
     default: ""

@@ -11,13 +11,14 @@ from ansible_collections.metal.nodenet.plugins.modules import node_audit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.follow import Follower
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.nodes import proxy_params
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.nodes import proxy_params, state_request
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
 
 
-def read_state(node):
-    """Return the state of a node, as the playbook reads it."""
-    return state_in(node.run_module(node_audit, {"request": pack(STATE_REQUEST)})["response"])
+def read_state(node, question=None):
+    """Return the state of a node, as the playbook reads it. With a question, it has the pods at both ends."""
+    request = state_request(question) if question else STATE_REQUEST
+    return state_in(node.run_module(node_audit, {"request": pack(request)})["response"])
 
 
 def follow(question, state_of, **options):

@@ -42,7 +42,7 @@ def explain_with_packets(question, nodes, seconds=SECONDS, without_pods=()):
     probes.seconds = seconds
 
     def state_of(name):
-        state = read_state(nodes[name])
+        state = read_state(nodes[name], question)
         if name not in without_pods:
             probes.on_node(question, name, lambda request: run_request(nodes[name], request))
         return state

@@ -51,3 +51,16 @@ def test_ip_in_ip_and_wireguard_over_a_bond(tmp_path):
         check(cluster, "yes", "node1 out wg0", "node2 in wg0")
         cluster.run("node2", f"wg set wg0 peer {keys[1]} allowed-ips 10.244.9.0/24")
         check(cluster, "no", "between node1 and node2", "wg0 hides the packet", "(allowed-ips)")
+
+
+@pytest.mark.timeout(1800)
+def test_a_loss_behind_a_vlan_without_offload_is_between_the_nodes(tmp_path):
+    subprocess.run(["modprobe", "-a", "br_netfilter", "8021q"], check=True)
+    with tunnel_cluster(tmp_path, HOST_GW, count=2) as cluster:
+        everywhere(cluster, """M=$((3 - @)); ip addr flush eth0; ethtool -K eth0 txvlan off
+            ip link add vlan100 up link eth0 type vlan id 100; ip addr add 192.0.2.1@/24 dev vlan100
+            ip route add 10.244.$M.0/24 via 192.0.2.1$M""")
+        assert cluster.connects("client1", "10.244.2.10", 8080)
+        cluster.run("outside", "nft 'add table bridge lan; add chain bridge lan c { type filter hook forward priority "
+                               "-200; }; add rule bridge lan c vlan type ip drop'")
+        check(cluster, "no", "node1 out vlan100", "node1 out eth0", "the request is lost between node1 and node2")

@@ -8,7 +8,7 @@ from __future__ import annotations
 import base64
 import json
 import zlib
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, TypedDict
 
 from ..agent.earlier_runs import read_earlier_runs
@@ -29,6 +29,7 @@ from ..netfilter.kernel.programs import node_path
 from ..node_state.from_capture import CapturedState, capture
 from ..node_state.from_files import SavedState
 from ..node_state.from_kernel import KernelState
+from ..node_state.inside_pods import read_pods
 from ..node_state.parts.health_checks import ask_health_checks
 from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
@@ -66,6 +67,8 @@ class AuditRequest(NamedTuple):
     workloads: Sequence[Any] | None = None
     #: The health check node ports to ask, for a request that has no cluster to tell them.
     health_ports: Sequence[int] = ()
+    #: The addresses of pods whose routes and rules are read, each with its UID or an empty text.
+    pods: Mapping[str, str] = {}
 
     def comparisons(self) -> list[Comparison]:
         """Return what to compare. Raises ``ClusterFileError``."""
@@ -108,10 +111,7 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         if not params.saves and not request.states:
             earlier = read_earlier_runs(StateDir(node_path(request.modules[name]["state_dir"])), name)
             kernel.facts[earlier_runs_fact(name)] = earlier.params, sorted(earlier.explicit)
-    if request.workloads:
-        kernel.facts[WORKLOADS.key] = request.workloads
-    if request.health_ports:
-        ask_health_checks(kernel, request.health_ports)
+    _add_requested_parts(kernel, request)
     changes = Changes(request.snapshot, request.entries(), request.problem)
     audits: list[ModuleAudit] = []
     for path, comparisons in by_source.items():
@@ -129,6 +129,15 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         alarms=sorted(name for audited in audits for name in audited.alarms), unmatched=unmatched,
         if_matched={audited.module: audited.without_differences().to_json() for audited in differing if unmatched},
         state=compress(capture(kernel, MORE_PARTS)) if request.keep_state else b"")
+
+
+def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
+    if request.workloads:
+        kernel.facts[WORKLOADS.key] = request.workloads
+    if request.health_ports:
+        ask_health_checks(kernel, request.health_ports)
+    if request.pods:
+        read_pods(kernel, request.pods)
 
 
 def respond(request: str) -> str:

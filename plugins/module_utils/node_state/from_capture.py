@@ -20,8 +20,19 @@ from .part import Part
 from .state import NodeState
 
 
-def capture(node: NodeState, more: Iterable[Part[Any]] = ()) -> dict[str, Any]:
+def capture(node: NodeState, more: Iterable[Part[Any]] = (), small_parts: Iterable[Part[Any]] = PARTS,
+            with_rules: bool = True) -> dict[str, Any]:
     """Return all rules, sets and small parts of a node. ``more``: parts that higher layers define."""
+    parts, errors = _rules_and_sets(node) if with_rules else ({"sets": {}}, {})
+    for part in (*small_parts, *more):
+        # The copy then lacks this part.
+        with suppress(FlowError):
+            node.has(part)
+    return {"parts": parts, "errors": errors, "facts": node.facts, "notes": node.notes}
+
+
+def _rules_and_sets(node: NodeState) -> tuple[dict[str, Any], dict[str, Any]]:
+    """Return what could be read, and the errors of the rest."""
     def iptables(family: str) -> dict[str, Any]:
         tools, dumps = node.tools(family), node.dumps(family)
         return {"default": tools.default, "backends": {
@@ -42,11 +53,7 @@ def capture(node: NodeState, more: Iterable[Part[Any]] = ()) -> dict[str, Any]:
         except NetfilterError as error:
             # This matters only to a comparison that needs the part.
             errors[name] = [str(error), isinstance(error, BackendError) and error.missing]
-    for part in (*PARTS, *more):
-        # The copy then lacks this part.
-        with suppress(FlowError):
-            node.has(part)
-    return {"parts": parts, "errors": errors, "facts": node.facts, "notes": node.notes}
+    return parts, errors
 
 
 def _dump_fields(dump: Dump) -> list[Sequence[str]]:

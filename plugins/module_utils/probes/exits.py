@@ -15,11 +15,13 @@ from .model import INTO_VPN, TO_NETWORK, TO_POD, Sighting, family_in
 #: Kinds of links whose packets are seen again on a link below, and kinds that are the last one on a node.
 _INNER = ("bridge", "bond", "team", "vlan", "macvlan", "ipvlan", "vxlan", "geneve", "ipip", "sit", "openvswitch", "vrf",
           "dummy", "ifb")
+#: Their link below can be in another namespace, as if the node is a container.
+_WITH_PARENT = ("vlan", "macvlan", "ipvlan")
 _LAST = ("", "dsa", "ipoib")
 
 
 class Exits:
-    """The links of a node."""
+    """The links of a node or pod."""
 
     def __init__(self, network: Network) -> None:
         self._links = network.links
@@ -39,7 +41,7 @@ class Exits:
         return (routing and routing.route_to(network_ranges(address)).gateway) or address
 
     def described(self, sighting: Sighting) -> Sighting:
-        """Return a sighting of the node with what is known about its link."""
+        """Return a sighting with what is known about its link."""
         link = self._links.get(sighting.link)
         if link is None:
             return sighting
@@ -53,7 +55,9 @@ class Exits:
                                  next_hop=self.next_hop(sighting.outer_destination or sighting.destination))
 
     def _exit(self, sighting: Sighting, link: Link) -> str:
-        if link.kind in _INNER or sighting.link == "lo":
+        if link.kind in _WITH_PARENT and not link.lower:
+            return TO_NETWORK
+        if link.kind in _INNER or sighting.link == "lo" or (sighting.pod and link.kind in PAIRS):
             return ""
         if link.kind not in PAIRS:
             return TO_NETWORK if link.kind in _LAST else INTO_VPN

@@ -16,6 +16,7 @@ from .model import ICMP_ERROR, REPLY, REQUEST, RESET, Sighting, WatchOrder
 from .socket_filter import (
     ACK,
     ADVERTISEMENT,
+    ECHOES,
     ETHER_ARP,
     GENEVE_PORT,
     ICMP_ERRORS,
@@ -72,7 +73,7 @@ class HeaderReader:
         if protocol == socket.IPPROTO_TCP:
             return self._tcp(seen, rest)
         if protocol in IP_IN_IP:
-            return self._in_tunnel(seen, rest)
+            return self._in_tunnel(seen._replace(destination_port=0), rest)
         if destination_port in self._tunnel_ports:
             return self._in_tunnel(seen, rest[TUNNEL_HEADERS:])
         if destination_port == GENEVE_PORT:
@@ -83,7 +84,8 @@ class HeaderReader:
         inner = self._ip(data)
         if not isinstance(inner, Sighting):
             return None
-        return inner._replace(outer_source=outer.source, outer_destination=outer.destination)
+        return inner._replace(outer_source=outer.source, outer_destination=outer.destination,
+                              outer_port=outer.destination_port)
 
     def _icmp(self, seen: Sighting, protocol: int, data: bytes) -> Sighting | NeighbourMessage | None:
         kind, code = data[:2]
@@ -91,6 +93,9 @@ class HeaderReader:
             return NeighbourMessage(_text(data[8:24]), seen.source, False)
         if kind == ADVERTISEMENT:
             return NeighbourMessage(_text(data[8:24]), seen.destination, True)
+        if kind in ECHOES[protocol]:
+            return seen._replace(tag=struct.unpack_from("!I", data, 8)[0], source_port=0, destination_port=0,
+                                 kind=REQUEST if kind == ECHOES[protocol][0] else REPLY)
         quoted = self._ip(data[8:])
         if not isinstance(quoted, Sighting):
             return None

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
 from ..netfilter.model import IPV4, IPV6
@@ -76,6 +76,8 @@ class Connection(NamedTuple):
     address: str
     port: int
     protocol: str = TCP
+    #: For a tagged echo request: its bytes, with the IP header.
+    size: int = 0
 
     @property
     def target(self) -> str:
@@ -98,6 +100,8 @@ class Attempt(NamedTuple):
     detail: str
     #: The size in bytes of the largest packet that this TCP connection would send; otherwise 0.
     tcp_bytes: int = 0
+    #: When a tagged connection was opened, in seconds on the clock of its node.
+    time: float = 0
 
 
 class Sizes(NamedTuple):
@@ -108,6 +112,19 @@ class Sizes(NamedTuple):
     mtu: int = 0
     #: The largest size that was answered.
     largest: int = 0
+
+
+class LossCause(NamedTuple):
+    """Why a real packet was lost."""
+
+    #: The name of a code; empty for a counter.
+    code: str
+    text: str
+    fix: str
+    #: False if it fits the place of the loss, but nothing shows that it has hit this packet.
+    is_certain: bool = True
+    #: The name of the kernel's counter that is the evidence.
+    counter: str = ""
 
 
 class Prediction(NamedTuple):
@@ -121,6 +138,9 @@ class Prediction(NamedTuple):
     seen_source: str = ""
     #: It is open because a rule stops some of the packets, such as those above a size.
     is_conditional: bool = False
+    #: Only for a ``LostPacket``: the links through which it certainly has to leave, and why it was lost.
+    next_links: tuple[str, ...] = ()
+    cause: LossCause | None = None
 
 
 class Trial(NamedTuple):
@@ -181,6 +201,45 @@ class Sighting(NamedTuple):
     next_hop: str = ""
     #: A program on the link, such as one of XDP or tc.
     program: str = ""
+    #: The UDP port of the tunnel; 0 for IP in IP.
+    outer_port: int = 0
+    #: Seconds on the clock of its node.
+    time: float = 0
+
+
+class LostPacket(NamedTuple):
+    """What was seen of a connection in the node or pod that has had its last packet."""
+
+    #: Its first packet there. The link is the one on which it has met the rules; empty if that was not seen.
+    first: Sighting
+    last: Sighting
+    protocol: str
+    #: The destination with which the request has left; empty if it has not.
+    target: str = ""
+    #: The last packet is for a pod whose node has watched, but it has left for another host.
+    is_stray: bool = False
+    #: The next host has got it with a wrong MAC address.
+    is_misaddressed: bool = False
+
+
+class DropCounter(NamedTuple):
+    """A counter of the kernel. ``counter_names.py`` has the names."""
+
+    #: The address of the pod whose namespace has it; empty for the node.
+    pod: str
+    name: str
+    #: Empty for a counter of the whole namespace.
+    link: str = ""
+    #: Its kind, such as ``tbf``.
+    queue: str = ""
+
+
+class Interval(NamedTuple):
+    """The time between two readings of the counters, and by how much they have risen."""
+
+    start: float
+    end: float
+    rises: Sequence[tuple[DropCounter, int]]
 
 
 class Solicitation(NamedTuple):
@@ -206,6 +265,8 @@ class WatchOrder(NamedTuple):
     #: The address of a client outside the cluster, and the ports at which its packets count without a tag.
     client: str = ""
     ports: Sequence[int] = ()
+    #: Whether to read the kernel's drop counters, too.
+    counts: bool = False
 
 
 class WatchReport(NamedTuple):
@@ -221,12 +282,45 @@ class WatchReport(NamedTuple):
     #: The packets that have passed the kernel's filter, and the CPU time of the watcher.
     received: int
     cpu_seconds: float
+    #: With ``WatchOrder.counts``: the times of all sightings, also of repeated ones, and the readings.
+    moments: Sequence[float] = ()
+    intervals: Sequence[Interval] = ()
 
     @classmethod
     def from_json(cls, values: Sequence[Any]) -> WatchReport:
         """Convert the report as JSON has it."""
-        sightings, unanswered, *more = values
-        return cls([Sighting(*row) for row in sightings], [Solicitation(*row) for row in unanswered], *more)
+        sightings, unanswered, *more, intervals = values
+        report = cls([Sighting(*row) for row in sightings], [Solicitation(*row) for row in unanswered], *more)
+        return report._replace(intervals=[Interval(start, end, [(DropCounter(*key), rise) for key, rise in rises])
+                                          for start, end, rises in intervals])
+
+
+class NameQuery(NamedTuple):
+    """Asks for the addresses that a name has for a pod, or for a process on the node."""
+
+    name: str
+    #: The address of the pod; empty for the network of the node.
+    source: str
+    #: What the kubelet gives to pods by default. They count if the pod's own ``resolv.conf`` cannot be read.
+    cluster_servers: Sequence[str] = ()
+    cluster_domains: Sequence[str] = ()
+
+
+class Resolution(NamedTuple):
+    """The result of a ``NameQuery``."""
+
+    addresses: Sequence[str]
+    #: The name that has them, with its search domain. Empty if they are from ``/etc/hosts``.
+    full_name: str = ""
+    servers: Sequence[str] = ()
+    search: Sequence[str] = ()
+    #: Whether the settings are the kubelet's defaults.
+    is_assumed: bool = False
+    #: Why there is no address: the last reply, such as ``NXDOMAIN``. Empty if no server has replied.
+    error: str = ""
+    #: The other addresses that the name has without the search domain, and whether that domain has any name.
+    hidden: Sequence[str] = ()
+    is_wildcard: bool = False
 
 
 class ProbeRequest(NamedTuple):
@@ -246,14 +340,23 @@ class ProbeRequest(NamedTuple):
     watch: WatchOrder | None = None
     tagged: Sequence[tuple[int, Connection]] = ()
     fetch: str = ""
+    #: Whether the tagged connections are so far apart that the counters show each one.
+    is_spread: bool = False
+    #: Packets that are traced as they were seen.
+    lost: Sequence[LostPacket] = ()
+    query: NameQuery | None = None
+    #: The running Pods that the request is about: their UIDs, which can be empty, by address.
+    uids: Mapping[str, str] = {}
 
     @classmethod
     def from_json(cls, values: Sequence[Any]) -> ProbeRequest:
         """Convert the request as JSON has it."""
-        trials, incoming, pod_networks, seconds, traced, watch, tagged, fetch = values
+        trials, incoming, pod_networks, seconds, traced, watch, tagged, fetch, is_spread, lost, query, uids = values
         return cls([Trial(_connections(connections), *more) for connections, *more in trials],
                    _connections(incoming), pod_networks, seconds, _connections(traced), watch and WatchOrder(*watch),
-                   [(tag, Connection(*connection)) for tag, connection in tagged], fetch)
+                   [(tag, Connection(*connection)) for tag, connection in tagged], fetch, is_spread,
+                   [LostPacket(Sighting(*first), Sighting(*last), *more) for first, last, *more in lost],
+                   query and NameQuery(*query), uids)
 
 
 class ProbeResponse(NamedTuple):
@@ -261,18 +364,19 @@ class ProbeResponse(NamedTuple):
 
     #: Also for ``tagged``.
     trials: Sequence[TrialResult] = ()
-    #: Also for ``traced``.
+    #: Also for ``traced`` and ``lost``.
     incoming: Sequence[Prediction] = ()
     #: The targets of ``incoming`` that do not answer their own node.
     dead: Sequence[str] = ()
     report: WatchReport | None = None
+    resolution: Resolution | None = None
 
     @classmethod
     def from_json(cls, values: Sequence[Any]) -> ProbeResponse:
         """Convert the response as JSON has it."""
-        trials, incoming, dead, report = values
+        trials, incoming, dead, report, resolution = values
         return cls(list(map(TrialResult.from_json, trials)), _predictions(incoming), dead,
-                   report and WatchReport.from_json(report))
+                   report and WatchReport.from_json(report), resolution and Resolution(*resolution))
 
 
 def _connections(values: Sequence[Any]) -> list[Connection]:
@@ -280,4 +384,6 @@ def _connections(values: Sequence[Any]) -> list[Connection]:
 
 
 def _predictions(values: Sequence[Any]) -> list[Prediction]:
-    return [Prediction(Connection(*connection), Expectation(outcome), *rest) for connection, outcome, *rest in values]
+    return [Prediction(Connection(*connection), Expectation(outcome), reason, source, is_conditional, tuple(links),
+                       cause and LossCause(*cause))
+            for connection, outcome, reason, source, is_conditional, links, cause in values]

@@ -41,9 +41,13 @@ def open_socket(connection: Connection, kind: int, protocol: int = 0) -> socket.
     return client
 
 
-def attempt(connection: Connection, seconds: float, in_pod: bool, tag: int = 0) -> Attempt:
-    """Make a TCP handshake without data, or send one datagram. Raises ``OSError`` if there is no socket for it."""
-    with open_socket(connection, socket.SOCK_STREAM if connection.protocol == TCP else socket.SOCK_DGRAM) as client:
+def attempt(connection: Connection, seconds: float, in_pod: bool, tag: int = 0, binds: bool = True) -> Attempt:
+    """Make a TCP handshake without data, or send one datagram. Raises ``OSError`` if there is no socket for it.
+
+    Without ``binds``, the kernel chooses the source address, as it does for most applications.
+    """
+    kind = socket.SOCK_STREAM if connection.protocol == TCP else socket.SOCK_DGRAM
+    with open_socket(connection if binds else connection._replace(source=""), kind) as client:
         client.setsockopt(*_RECEIVE_ERRORS[client.family], 1)
         client.settimeout(seconds)
         if tag and connection.protocol == TCP:
@@ -53,16 +57,26 @@ def attempt(connection: Connection, seconds: float, in_pod: bool, tag: int = 0) 
             if connection.protocol != TCP:
                 return _exchange(client, connection, tag)
         except OSError as error:
-            if not error.strerror:
-                outcome = AttemptOutcome.IGNORED if connection.protocol == UDP else AttemptOutcome.NO_REPLY
-                return Attempt(connection, outcome, f"no reply in {seconds:g} s")
-            sender = _icmp_sender(client)
-            is_reset = error.errno == errno.ECONNREFUSED and connection.protocol == TCP and not sender
-            return Attempt(connection, AttemptOutcome.REFUSED if is_reset else AttemptOutcome.REJECTED,
-                           error.strerror.lower() + (f" (ICMP from {sender})" if sender else ""))
+            return _failure(client, connection, error, seconds)
         if in_pod and connection.address != connection.source and _ends_here(client):
             return Attempt(connection, AttemptOutcome.INTERCEPTED, "accepted by a proxy in the source pod")
         return Attempt(connection, AttemptOutcome.ANSWERED, "connected", _largest_packet(client))
+
+
+def _failure(client: socket.socket, connection: Connection, error: OSError, seconds: float) -> Attempt:
+    if not error.strerror:
+        outcome = AttemptOutcome.IGNORED if connection.protocol == UDP else AttemptOutcome.NO_REPLY
+        return Attempt(connection, outcome, f"no reply in {seconds:g} s")
+    sender = _icmp_sender(client)
+    is_reset = error.errno == errno.ECONNREFUSED and connection.protocol == TCP and not sender
+    return Attempt(connection, AttemptOutcome.REFUSED if is_reset else AttemptOutcome.REJECTED,
+                   error.strerror.lower() + (f" (ICMP from {sender})" if sender else ""))
+
+
+def dns_question(name: str, kind: int) -> bytes:
+    """Return the part of a DNS query that follows its header."""
+    labels = b"".join(bytes([len(label)]) + label for label in name.encode().split(b"."))
+    return labels + struct.pack("!BHH", 0, kind, _INTERNET)
 
 
 def datagram(connection: Connection, tag: int = 0) -> bytes:
@@ -86,9 +100,8 @@ def _exchange(client: socket.socket, connection: Connection, tag: int) -> Attemp
 
 def _dns_query(server: str, end: bytes) -> bytes:
     """Return a query for the name of the server's own address. A cluster's DNS knows it, whatever its domain is."""
-    labels = ipaddress.ip_address(server).reverse_pointer.encode().split(b".")
-    name = b"".join(bytes([len(label)]) + label for label in labels)
-    query = os.urandom(2) + struct.pack("!5H", 0, 1, 0, 0, bool(end)) + name + struct.pack("!BHH", 0, _PTR, _INTERNET)
+    question = dns_question(ipaddress.ip_address(server).reverse_pointer, _PTR)
+    query = os.urandom(2) + struct.pack("!5H", 0, 1, 0, 0, bool(end)) + question
     if not end:
         return query
     # Servers ignore an option of EDNS that they do not know.

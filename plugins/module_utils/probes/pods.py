@@ -5,17 +5,16 @@
 
 from __future__ import annotations
 
-import os
 import socket
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from typing import NamedTuple, TypeVar
 
-from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.backend import legacy_tables
 from ..netfilter.kernel.interfaces import local_addresses
-from ..netfilter.kernel.namespaces import in_pods, run_in
+from ..netfilter.kernel.namespaces import run_in
 from ..netfilter.kernel.nft import nft_tables
+from ..netfilter.kernel.pod_namespaces import find_namespaces
 from ..netfilter.kernel.rtnetlink import read_network
 from ..netfilter.model import FAMILIES
 from ..trace.model.ranges import contains, union
@@ -35,6 +34,8 @@ class Source(NamedTuple):
     namespace: int | None = None
     #: The pod has rules or links of its own, which no trace evaluates.
     has_own_rules: bool = False
+    #: A process of the pod; empty if none is known.
+    pid: str = ""
 
     def run(self, action: Callable[[], _Result]) -> _Result:
         """Return what an action returns in the namespace. Raises ``OSError``."""
@@ -53,31 +54,30 @@ class Source(NamedTuple):
         return False
 
 
-def find_pods(networks: Sequence[str], cleanup: ExitStack) -> list[Source]:
+def find_pods(networks: Sequence[str], cleanup: ExitStack, uids: Mapping[str, str] | None = None) -> list[Source]:
     """Return the addresses of pods in these networks, first those of pods without rules of their own.
 
-    ``cleanup`` closes the namespaces. Raises ``NetfilterError``.
+    ``cleanup`` closes the namespaces. ``uids``: see ``ProbeRequest``. Raises ``NetfilterError``.
     """
     ranges = {family: union(network_ranges(network) for network in networks if family_in(network) == family)
               for family in FAMILIES}
-
-    def describe(namespace: int, addresses: list[str]) -> list[Source]:
-        kept = os.dup(namespace)
-        cleanup.callback(os.close, kept)
-        has_own_rules = bool(nft_tables()) or any(map(legacy_tables, FAMILIES)) or any(
-            link.kind in _DIVERTING_LINKS for link in read_network()["links"].values())
-        return [Source(address, kept, has_own_rules) for address in addresses]
-
-    try:
-        pods = in_pods(lambda address: contains(ranges[family_in(address)], address_number(address)), describe)
-    except OSError as error:
-        raise NetfilterError(f"the pods of the node could not be found: {error.strerror or error}") from None
+    uids = uids or {}
+    namespaces = find_namespaces(lambda address: contains(ranges[family_in(address)], address_number(address)), uids,
+                                 cleanup)
+    # A connection from an abandoned sandbox says nothing about the Pod that should have its address.
+    sources = [Source(address, namespace.descriptor, run_in(namespace.descriptor, _has_own_rules), namespace.pid)
+               for address, namespace in namespaces.items() if not (namespace.is_abandoned and address in uids)]
     # Other nodes begin with the lowest address. Their echo requests would change the segment size of the same pair.
-    return sorted((source for pod in pods for source in pod),
-                  key=lambda source: (source.has_own_rules, -address_number(source.address)))
+    return sorted(sources, key=lambda source: (source.has_own_rules, namespaces[source.address].is_abandoned,
+                                               -address_number(source.address)))
 
 
-def find_sources(addresses: Sequence[str], cleanup: ExitStack) -> list[Source]:
+def _has_own_rules() -> bool:
+    return bool(nft_tables()) or any(map(legacy_tables, FAMILIES)) or any(
+        link.kind in _DIVERTING_LINKS for link in read_network()["links"].values())
+
+
+def find_sources(addresses: Sequence[str], cleanup: ExitStack, uids: Mapping[str, str] | None = None) -> list[Source]:
     """Return those of these addresses that the node or one of its pods has. Raises ``NetfilterError``.
 
     An empty one stands for the address that the node selects.
@@ -85,4 +85,9 @@ def find_sources(addresses: Sequence[str], cleanup: ExitStack) -> list[Source]:
     own = [*local_addresses(), ""]
     others = [address for address in addresses if address not in own]
     return [*(Source(address) for address in addresses if address in own),
-            *(find_pods(others, cleanup) if others else ())]
+            *(find_pods(others, cleanup, uids) if others else ())]
+
+
+def not_found(address: str) -> str:
+    """Return the message for an address that :func:`find_sources` has left out."""
+    return f"no network namespace on this node has the address {address} and is in use"

@@ -18,7 +18,7 @@ from ..node_state.state import NodeState
 from ..trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import NEW, Branch, Packets
-from ..trace.model.ranges import only, single
+from ..trace.model.ranges import ANY, interface_names, only, single
 from ..trace.model.values import CLIENT_PORTS, address_number, network_ranges, protocol_number
 from .model import ECHO, TCP, UDP, Connection, Expectation, Prediction, family_in
 
@@ -27,37 +27,45 @@ class Predictor:
     """Traces connections through a node. It reads the rules when they are first needed. Threads can share it."""
 
     def __init__(self, node: NodeState) -> None:
-        self._node, self._lock = node, Lock()
+        self.node, self._lock = node, Lock()
         self._rules: dict[str, tuple[RuleSet, list[str]]] = {}
 
-    def predict(self, connection: Connection, may_translate: bool = False) -> Prediction:
-        """Return what happens to request and reply. ``may_translate``: the destination can be a Service."""
-        family = family_in(connection.address)
+    def predict(self, connection: Connection, may_translate: bool = False, link: str = "") -> Prediction:
+        """Return what happens to request and reply.
+
+        ``may_translate``: the destination can be a Service. ``link``: where the request was seen to arrive.
+        """
         with self._lock:
             try:
-                if family not in self._rules:
-                    rules, notes = read_all_rules(self._node, family)
-                    self._rules[family] = rules, [*notes, *self._hidden_policies()]
-                rules, unknown = self._rules[family]
-                packets, from_node = with_interfaces(rules, _first_packets(connection, rules))
+                rules, unknown = self.rules_of(family_in(connection.address))
+                packets, from_node = with_interfaces(rules, first_packets(connection, rules, link))
                 exchanges = connect(rules, Branch(packets), from_node)
                 return _prediction(connection, exchanges, rules, unknown, may_translate)
             except NetfilterError as error:
                 return Prediction(connection, Expectation.OPEN, f"the rules could not be evaluated: {error}",
                                   connection.source)
 
+    def rules_of(self, family: str) -> tuple[RuleSet, list[str]]:
+        """Return the rules, and a text for each part that is not evaluated. Raises ``NetfilterError``."""
+        if family not in self._rules:
+            rules, notes = read_all_rules(self.node, family)
+            self._rules[family] = rules, [*notes, *self._hidden_policies()]
+        return self._rules[family]
+
     def _hidden_policies(self) -> list[str]:
-        return [f"the network policies of {program} are not evaluated" for program in hidden_policies(self._node)]
+        return [f"the network policies of {program} are not evaluated" for program in hidden_policies(self.node)]
 
 
-def _first_packets(connection: Connection, rules: RuleSet) -> Packets:
+def first_packets(connection: Connection, rules: RuleSet, link: str = "") -> Packets:
+    """Return the requests of a connection. ``link``: the one on which they arrive, if it is known."""
     destination = network_ranges(connection.address)
-    ends = network_ranges(connection.source) if connection.source else sender(rules, destination), destination
+    packets = Packets(network_ranges(connection.source) if connection.source else sender(rules, destination),
+                      destination, in_interface=interface_names(link) if link else ANY, state=NEW)
     if connection.protocol == ECHO:
         protocol, request = ("icmpv6", 128) if ":" in connection.address else ("icmp", 8)
-        return Packets(*ends, single(protocol_number(protocol)), icmp_type=single(256 * request), state=NEW)
-    return Packets(*ends, single(protocol_number(TCP if connection.protocol == TCP else UDP)), CLIENT_PORTS,
-                   single(connection.port), state=NEW)
+        return packets._replace(protocol=single(protocol_number(protocol)), icmp_type=single(256 * request))
+    return packets._replace(protocol=single(protocol_number(TCP if connection.protocol == TCP else UDP)),
+                            source_port=CLIENT_PORTS, destination_port=single(connection.port))
 
 
 def _prediction(connection: Connection, exchanges: Sequence[Exchange], rules: RuleSet,
@@ -96,7 +104,7 @@ def _is_diverted(connection: Connection, leaving: Sequence[Packets]) -> bool:
 def _seen_source(connection: Connection, leaving: Sequence[Packets], rules: RuleSet) -> str:
     """Return the source address with which the requests leave the node; empty if there are several."""
     # A pod of the DNS can reach itself through the Service, with another source.
-    own = _first_packets(connection, rules).source
+    own = first_packets(connection, rules).source
     sources = {packets.source for packets in leaving if packets.destination != own}
     source = only(sources.pop()) if len(sources) == 1 else None
     return "" if source is None else rules.address_text(source)

@@ -14,7 +14,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from typing import NamedTuple
 
-from .model import Connection, SizeOutcome, Sizes
+from .model import Attempt, AttemptOutcome, Connection, SizeOutcome, Sizes
 from .packets import open_socket
 
 
@@ -71,6 +71,17 @@ def try_sizes(connection: Connection, seconds: float, tcp_bytes: int = 0) -> Siz
     return Sizes(SizeOutcome.VANISHED, size, max(answered)) if answered else Sizes(SizeOutcome.NO_ECHO)
 
 
+def try_echo(connection: Connection, seconds: float, tag: int) -> Attempt:
+    """Send one tagged echo request of the connection's size. Raises ``OSError`` if there is no socket for it."""
+    icmp = _IPV6 if ":" in connection.address else _IPV4
+    with open_socket(connection, socket.SOCK_RAW, icmp.protocol) as client:
+        client.setsockopt(icmp.level, *icmp.unfragmented)
+        client.connect((connection.address, 0))
+        if _answered(client, icmp, [connection.size], seconds, tag):
+            return Attempt(connection, AttemptOutcome.ANSWERED, "got a reply")
+    return Attempt(connection, AttemptOutcome.NO_REPLY, f"no reply in {seconds:g} s")
+
+
 def _path_mtu(connection: Connection, icmp: _Icmp) -> int:
     """Return the MTU that the kernel knows for the destination. It sends nothing."""
     with open_socket(connection, socket.SOCK_DGRAM) as client:
@@ -87,13 +98,13 @@ def _route_mtu(connection: Connection, icmp: _Icmp) -> int:
     return 0
 
 
-def _answered(client: socket.socket, icmp: _Icmp, sizes: Sequence[int], seconds: float) -> set[int]:
+def _answered(client: socket.socket, icmp: _Icmp, sizes: Sequence[int], seconds: float, tag: int = 0) -> set[int]:
     """Send one request of each size, and return the sizes whose replies arrive."""
     identifier, answered = os.urandom(2), set[int]()
     client.settimeout(seconds)
     for size in sizes:
         with suppress(OSError):
-            client.send(_request(icmp, identifier, size))
+            client.send(_request(icmp, identifier, size, tag))
     deadline = time.monotonic() + seconds
     while sizes[0] not in answered and (left := deadline - time.monotonic()) > 0:
         client.settimeout(left)
@@ -110,8 +121,9 @@ def _answered(client: socket.socket, icmp: _Icmp, sizes: Sequence[int], seconds:
     return answered
 
 
-def _request(icmp: _Icmp, identifier: bytes, size: int) -> bytes:
-    """Return an echo request of zeros that has its size as the sequence number. For IPv6, the kernel sums it up."""
-    total = (icmp.request << 8) + int.from_bytes(identifier, "big") + size
+def _request(icmp: _Icmp, identifier: bytes, size: int, tag: int) -> bytes:
+    """Return an echo request with its size as the sequence number, the tag, and zeros. The kernel sums up IPv6."""
+    total = (icmp.request << 8) + int.from_bytes(identifier, "big") + size + tag
     checksum = 0xFFFF - (total % 0xFFFF or 0xFFFF) if icmp is _IPV4 else 0
-    return _HEADER.pack(icmp.request, 0, checksum, identifier, size).ljust(size - icmp.ip_header, b"\0")
+    start = _HEADER.pack(icmp.request, 0, checksum, identifier, size) + tag.to_bytes(4, "big")
+    return start.ljust(size - icmp.ip_header, b"\0")

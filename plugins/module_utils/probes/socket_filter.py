@@ -20,6 +20,10 @@ from .model import WatchOrder
 from .tags import MAGIC, PREFIX_MASK
 
 ETHER_IPV4, ETHER_ARP, ETHER_IPV6 = 0x0800, 0x0806, 0x86DD
+#: Without offload, the link below a VLAN sends these types. The filter still sees the packet from its IP header on.
+_ETHER_VLANS = (0x8100, 0x88A8)
+#: By protocol: the types of an echo request and of its reply.
+ECHOES: dict[int, tuple[int, int]] = {socket.IPPROTO_ICMP: (8, 0), socket.IPPROTO_ICMPV6: (128, 129)}
 SYN, RST, ACK = 0x02, 0x04, 0x10
 SOLICITATION, ADVERTISEMENT = 135, 136
 #: By protocol: the types of ICMP errors that mean that the packet was dropped.
@@ -37,6 +41,9 @@ _JUMP, _IF_EQUAL, _RETURN, _RETURN_A = 0x05, 0x15, 0x06, 0x16
 _ETHER_TYPE, _ATTACH_FILTER = 0xFFFFF000, 26
 #: The cells of the filter's memory. Of an address, they have the last 32 bits.
 _PROTOCOL, _SOURCE, _DESTINATION, _SPARE = range(4)
+#: Before Linux 6.9, the old and the new filter of a socket may have 20 KiB together. So long lists have one
+#: instruction for each entry, which takes a number of 31 bits. Those of replies are hashes with this factor.
+MOST_REPLIES, MOST_NEIGHBOURS, _31_BITS, _FACTOR = 120, 128, 0x7FFFFFFF, 0x61C88647
 
 
 class Selection(NamedTuple):
@@ -64,9 +71,13 @@ class _Program:
         self._labels[name] = len(self._instructions)
 
     def jump_if(self, values: Iterable[int], label: str) -> None:
-        # A conditional jump reaches only 255 instructions.
-        for value in values:
-            self._instructions += [(_IF_EQUAL, 0, 1, value), (_JUMP, 0, 0, label)]
+        # A conditional jump reaches only 255 instructions, so they all lead to an unconditional one.
+        waiting = list(values)
+        while waiting:
+            group, waiting = waiting[:255], waiting[255:]
+            self._instructions += [(_IF_EQUAL, len(group) - number, int(number == len(group)), value)
+                                   for number, value in enumerate(group, 1)]
+            self.do(_JUMP, label)
 
     def jump_unless(self, value: int, label: str) -> None:
         self._instructions += [(_IF_EQUAL, 1, 0, value), (_JUMP, 0, 0, label)]
@@ -96,7 +107,7 @@ def attach_filter(sockets: Iterable[socket.socket], selection: Selection) -> Non
         program.do(_STORE_X, cell)
     program.do(_ABSOLUTE, _ETHER_TYPE)
     program.jump_if([ETHER_ARP], "arp")
-    program.jump_if([ETHER_IPV4, ETHER_IPV6], "ip 0")
+    program.jump_if([ETHER_IPV4, ETHER_IPV6, *_ETHER_VLANS], "ip 0")
     program.do(_RETURN, 0)
     for level in range(DEPTH):
         _ip(program, level)
@@ -104,6 +115,7 @@ def attach_filter(sockets: Iterable[socket.socket], selection: Selection) -> Non
     program.label(f"ip {DEPTH}")
     program.do(_RETURN, 0)
     _tcp(program, selection.order)
+    _echo(program, selection.order)
     _datagrams(program, selection)
     _client(program, selection.order)
     _neighbours(program, selection.neighbours)
@@ -146,6 +158,7 @@ def _ip(program: _Program, level: int) -> None:
         program.jump_unless(protocol, f"not {protocol} {level}")
         program.load(_BYTE, 0)
         program.jump_if(types, f"error {level}")
+        program.jump_if(ECHOES[protocol], "echo")
         program.jump_if([SOLICITATION, ADVERTISEMENT], "discovery")
         program.do(_RETURN, 0)
         program.label(f"not {protocol} {level}")
@@ -182,18 +195,26 @@ def _tcp(program: _Program, order: WatchOrder) -> None:
     program.do(_JUMP, "client")
 
 
+def _echo(program: _Program, order: WatchOrder) -> None:
+    program.label("echo")
+    program.load(_WORD, 8, PREFIX_MASK)
+    program.jump_unless(order.prefix, "drop")
+    program.advance(12)
+    program.do(_RETURN_A)
+
+
 def _datagrams(program: _Program, selection: Selection) -> None:
     program.label("datagram")
-    # Each load from the packet costs much of the memory that a filter may have.
-    program.load(_WORD, 0)
-    program.do(_STORE, _SPARE)
-    for number, (destination, source_port, destination_port) in enumerate(selection.replies):
-        program.do(_RECALL, _SPARE)
-        program.jump_unless(source_port << 16 | destination_port, f"not reply {number}")
-        program.do(_RECALL, _DESTINATION)
-        program.jump_if(_last_words([destination]), "headers")
-        program.label(f"not reply {number}")
     program.do(_STORE_X, _SPARE)
+    program.load(_WORD, 0)
+    program.do(_TO_X)
+    program.do(_RECALL, _DESTINATION)
+    program.do(_TIMES, _FACTOR)
+    program.do(_ADD_X)
+    program.do(_AND, _31_BITS)
+    program.do(_RECALL_X, _SPARE)
+    program.jump_if(((int(ip_address(destination)) * _FACTOR + (source_port << 16 | destination_port)) & _31_BITS
+                     for destination, source_port, destination_port in selection.replies), "headers")
     program.load(_HALF, 4)
     program.do(_SUBTRACT, 8)
     program.advance()
@@ -225,7 +246,8 @@ def _neighbours(program: _Program, addresses: Collection[str]) -> None:
         words = _last_words(address for address in addresses if (":" in address) == (label == "discovery"))
         for code, value in loads:
             program.do(code, value)
-            program.jump_if(words, "accept")
+            program.do(_AND, _31_BITS)
+            program.jump_if([word & _31_BITS for word in words], "accept")
         program.do(_RETURN, 0)
 
 

@@ -4,7 +4,8 @@
 """Makes a connection recognisable after NAT and in tunnels.
 
 A tag has 32 bits: a random prefix of 24 for the run, 7 for the connection, and a 0. TCP has it as the first sequence
-number, so the reply acknowledges the tag plus 1. A UDP datagram ends with ``MAGIC`` and the tag.
+number, so the reply acknowledges the tag plus 1. A UDP datagram ends with ``MAGIC`` and the tag. The data of an
+echo request begins with the tag.
 """
 
 from __future__ import annotations

@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import random
 import time
 from collections.abc import Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -32,9 +33,11 @@ from .model import (
     family_in,
 )
 from .packets import attempt
-from .pods import Source, find_pods, find_sources
+from .pods import Source, find_pods, find_sources, not_found
 from .prediction import Predictor
-from .sizes import try_sizes
+from .resolver import resolve
+from .retrace import retrace
+from .sizes import try_echo, try_sizes
 from .watcher import fetch_report, start_watcher
 
 #: The limits of one trial: connections that are opened, that are traced, and that are returned as alternatives.
@@ -42,6 +45,8 @@ MOST_ATTEMPTS, _MOST_TRACED, _MOST_ALTERNATIVES = 3, 48, 12
 _THREADS = 32
 #: Seconds between two tagged connections. A server with a short backlog would drop a burst.
 _PAUSE = 0.02
+#: The same for the counters. It varies, so that no periodic traffic keeps step.
+_SPREAD = (0.15, 0.35)
 #: After one second, TCP would send a tagged request again, and perhaps to another endpoint.
 _TCP_SECONDS = 0.9
 NO_POD = "the node has no pod to connect from"
@@ -50,19 +55,27 @@ NO_POD = "the node has no pod to connect from"
 def run_request(request: ProbeRequest) -> ProbeResponse:
     """Return what has happened. Raises ``NetfilterError``."""
     if request.watch:
-        start_watcher(request.watch)
+        start_watcher(request.watch, request.uids)
         return ProbeResponse()
     if request.tagged:
         return ProbeResponse(_run_tagged(request))
     if request.fetch:
         return ProbeResponse(report=fetch_report(request.fetch))
+    if request.query:
+        return ProbeResponse(resolution=resolve(request.query, request.uids))
     predictor = Predictor(KernelState(read_only=True))
+    if request.lost:
+        return ProbeResponse(incoming=retrace(request.lost, predictor, request.uids))
     if request.traced:
         return ProbeResponse(incoming=[predictor.predict(connection, True) for connection in request.traced])
+    return _run_trials(request, predictor)
+
+
+def _run_trials(request: ProbeRequest, predictor: Predictor) -> ProbeResponse:
     with ExitStack() as cleanup, ThreadPoolExecutor(_THREADS) as threads:
         if not request.pod_networks and not request.incoming:
             given = {connection.source for trial in request.trials for connection in trial.connections}
-            sources = {source.address: source for source in find_sources(sorted(given), cleanup)}
+            sources = {source.address: source for source in find_sources(sorted(given), cleanup, request.uids)}
             return ProbeResponse(list(threads.map(partial(_run_given, sources, request.seconds), request.trials)))
         pods = find_pods(request.pod_networks, cleanup)
         targets = sorted({connection._replace(source="") for connection in request.incoming
@@ -78,11 +91,11 @@ def run_request(request: ProbeRequest) -> ProbeResponse:
 def _run_tagged(request: ProbeRequest) -> list[TrialResult]:
     with ExitStack() as cleanup, ThreadPoolExecutor(_THREADS) as threads:
         given = sorted({connection.source for _tag, connection in request.tagged})
-        sources, results = {source.address: source for source in find_sources(given, cleanup)}, []
+        sources, results = {source.address: source for source in find_sources(given, cleanup, request.uids)}, []
         for tag, connection in request.tagged:
             seconds = _TCP_SECONDS if connection.protocol == TCP else request.seconds
             results.append(threads.submit(_run_given, sources, seconds, Trial([connection]), tag))
-            time.sleep(_PAUSE)
+            time.sleep(random.uniform(*_SPREAD) if request.is_spread else _PAUSE)
         return [result.result() for result in results]
 
 
@@ -109,14 +122,23 @@ def _run_given(sources: dict[str, Source], seconds: float, trial: Trial, tag: in
     [connection] = trial.connections
     source = sources.get(connection.source)
     if source is None:
-        return TrialResult((), problem=f"no network namespace on this node has the address {connection.source}")
+        return TrialResult((), problem=not_found(connection.source))
     try:
-        if connection.protocol == ECHO:
+        if connection.protocol == ECHO and not tag:
             return TrialResult((), sizes=source.run(partial(try_sizes, connection, seconds / 3)))
-        tried = source.run(partial(attempt, connection, seconds, source.namespace is not None, tag))
+        tried = source.run(partial(_send, connection, seconds, source.namespace is not None, tag))
     except OSError as error:
         return TrialResult((), problem=f"no socket could be opened at {source.address}: {error}")
-    return TrialResult([tried], sizes=_sizes(source, tried, seconds) if trial.with_sizes else None)
+    # Echo requests have the pod's address, so they can take another way than a connection with another source.
+    with_sizes = trial.with_sizes and (source.namespace is None or source.is_used_for(connection))
+    return TrialResult([tried], sizes=_sizes(source, tried, seconds) if with_sizes else None)
+
+
+def _send(connection: Connection, seconds: float, in_pod: bool, tag: int) -> Attempt:
+    start = time.time() if tag else 0
+    if connection.protocol == ECHO:
+        return try_echo(connection, seconds, tag)._replace(time=start)
+    return attempt(connection, seconds, in_pod, tag, binds=not in_pod)._replace(time=start)
 
 
 def _run_predicted(pods: Sequence[Source], predictor: Predictor, seconds: float, trial: Trial) -> TrialResult:

@@ -16,7 +16,7 @@ import select
 import socket
 import struct
 import time
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from contextlib import ExitStack, suppress
 from functools import partial
 
@@ -26,14 +26,15 @@ from ..netfilter.kernel.process import run_detached
 from ..netfilter.kernel.rtnetlink import read_neighbours
 from ..node_state.from_kernel import KernelState
 from ..node_state.parts.network import NETWORK
+from .counters import CounterLog
 from .exits import Exits
 from .headers import HeaderReader
 from .model import Sighting, Solicitation, WatchOrder, WatchReport
 from .pods import Source, find_pods
-from .socket_filter import MOST_BYTES, Selection, attach_filter
+from .socket_filter import MOST_BYTES, MOST_NEIGHBOURS, MOST_REPLIES, Selection, attach_filter
 
 _ALL_PROTOCOLS, _TIMESTAMP, _FORCE_BUFFER, _SOL_PACKET, _STATISTICS = 3, 35, 33, 263, 6
-_MOST_SIGHTINGS, _MOST_REPLIES = 10_000, 250
+_MOST_SIGHTINGS = 10_000
 #: Those of VXLAN, for a node that lacks its device.
 _USUAL_PORTS = (4789, 8472)
 #: Seconds: the limit for a report, and how long an ARP reply may take. Proxy ARP waits up to 0.8.
@@ -43,16 +44,19 @@ _TRANSFER, _ARP_SECONDS = 30, 0.85
 class _Watcher:
     """The packet sockets, and what they have seen."""
 
-    def __init__(self, order: WatchOrder, cleanup: ExitStack) -> None:
+    def __init__(self, order: WatchOrder, uids: Mapping[str, str], cleanup: ExitStack) -> None:
         node = KernelState(read_only=True)
         self._exits = Exits(node.read(NETWORK))
         self._hidden = [f"the {cni.hidden_in} of {cni.title}" for cni in hidden_dataplanes(node)]
         ports = {*_USUAL_PORTS, *self._exits.tunnel_ports}
-        neighbours = {*order.addresses, *map(self._exits.next_hop, order.addresses)} - set(self._exits.addresses)
+        hops = dict.fromkeys(hop for address in order.addresses for hop in (address, self._exits.next_hop(address)))
+        neighbours = [hop for hop in hops if hop not in self._exits.addresses][:MOST_NEIGHBOURS]
         self._reader, self._selection = HeaderReader(order, ports), Selection(order, ports, neighbours, ())
         #: The address of each socket's pod.
         self.sockets: dict[socket.socket, str] = {}
-        self.pods = list(find_pods(sorted(set(order.addresses) - {order.client}), cleanup))
+        self.pods = list(find_pods(sorted(set(order.addresses) - {order.client}), cleanup, uids))
+        self._exits_of_pods = {pod.address: Exits(pod.run(lambda: KernelState().read(NETWORK))) for pod in self.pods}
+        self.moments: list[float] = []
         for source in (Source(""), *self.pods):
             self.sockets[cleanup.enter_context(source.run(self._open))] = source.address
         self._sightings: dict[Sighting, float] = {}
@@ -82,6 +86,7 @@ class _Watcher:
         for seen_at, pod, link, ether_type, direction, data in sorted(packets, key=lambda packet: packet[0]):
             content = self._reader.read(ether_type, data)
             if isinstance(content, Sighting):
+                self.moments.append(seen_at / 1e9)
                 self._sightings.setdefault(content._replace(
                     pod=pod, link=link, is_outgoing=direction == socket.PACKET_OUTGOING,
                     is_misaddressed=direction == socket.PACKET_OTHERHOST), seen_at)
@@ -89,7 +94,7 @@ class _Watcher:
                 self._answered.add((content.address, content.asking))
             elif content and content.address != content.asking:
                 self._asked.setdefault(Solicitation(content.address, content.asking, pod, link), seen_at)
-        replies = list(self._reader.replies)[-_MOST_REPLIES:]
+        replies = list(self._reader.replies)[-MOST_REPLIES:]
         if replies != list(self._selection.replies):
             self._selection = self._selection._replace(replies=replies)
             attach_filter(self.sockets, self._selection)
@@ -108,8 +113,8 @@ class _Watcher:
             _count, dropped = struct.unpack("II", watching.getsockopt(_SOL_PACKET, _STATISTICS, 8))
             if dropped:
                 raise NetfilterError(f"the watcher has missed {dropped} packets")
-        sightings = [sighting if sighting.pod else self._exits.described(sighting)
-                     for sighting in sorted(self._sightings, key=self._sightings.__getitem__)]
+        sightings = [self._exits_of_pods.get(sighting.pod, self._exits).described(sighting)._replace(time=seen_at / 1e9)
+                     for sighting, seen_at in sorted(self._sightings.items(), key=lambda item: item[1])]
         unanswered: dict[tuple[str, str], Solicitation] = {}
         for asked, asked_at in self._asked.items():
             if (asked.address, asked.sender) not in self._answered and time.time() - asked_at / 1e9 > _ARP_SECONDS:
@@ -133,16 +138,16 @@ def _silent_gateways(pod: str) -> list[Solicitation]:
     return [Solicitation(entry.address, pod, pod, entry.interface) for entry in silent if entry.address in gateways]
 
 
-def start_watcher(order: WatchOrder) -> None:
+def start_watcher(order: WatchOrder, uids: Mapping[str, str]) -> None:
     """Return when the watcher sees packets. Raises ``NetfilterError``."""
     try:
         with ExitStack() as cleanup:
-            watcher = _Watcher(order, cleanup)
+            watcher = _Watcher(order, uids, cleanup)
             listener = cleanup.enter_context(socket.socket(socket.AF_UNIX))
             listener.bind(_address(order.name))
             listener.listen()
             namespaces = [pod.namespace for pod in watcher.pods if pod.namespace is not None]
-            run_detached(partial(_serve, watcher, listener), order.seconds,
+            run_detached(partial(_serve, watcher, listener, order.counts), order.seconds,
                          [kept.fileno() for kept in (listener, *watcher.sockets)] + namespaces)
     except OSError as error:
         raise NetfilterError(f"packets cannot be watched: {error}") from None
@@ -164,15 +169,19 @@ def fetch_report(name: str) -> WatchReport:
     return WatchReport.from_json(report)
 
 
-def _serve(watcher: _Watcher, listener: socket.socket) -> None:
+def _serve(watcher: _Watcher, listener: socket.socket, counts: bool) -> None:
     result: WatchReport | str
     client = None
     try:
-        while client is None:
-            ready = select.select([listener, *watcher.sockets], [], [])[0]
-            watcher.receive()
-            client = _accept(listener) if listener in ready else None
+        with ExitStack() as cleanup:
+            log = CounterLog([Source(""), *watcher.pods], cleanup) if counts else None
+            while client is None:
+                ready = select.select([listener, *watcher.sockets], [], [], log.read_if_due() if log else None)[0]
+                watcher.receive()
+                client = _accept(listener) if listener in ready else None
         result = watcher.report()
+        if log:
+            result = result._replace(moments=watcher.moments, intervals=log.intervals)
     except (OSError, NetfilterError) as error:
         result = str(error)
     while client is None:

@@ -62,7 +62,8 @@ CLUSTER_SNAPSHOT = Format("cluster snapshot", [dict, dict, dict, dict, dict], ke
 PLAN = Format("plan", [version_1.plan, lambda old: {**old, "losses": {}},
                        lambda old: {**old, "changes": [], "losses_in_old_words": True}], key="plan_format")
 #: Version 2 adds the summaries of the nodes. Version 3 adds topics to them, and fields at the end of some values.
-AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict], key="verify_format")
+#: Version 4 adds topics, and the fix and the cause of a followed connection. Where they are missing, they are empty.
+AUDIT_REPORT = Format("audit report", [lambda old: {**old, "summaries": {}}, dict, dict], key="verify_format")
 LAST_SERVICES = Format("services of the last snapshot")
 LAST_RUN = Format("last run")
 #: Version 2 adds parts, and fields at the end of links and routes. Where they are missing, they read as unknown.

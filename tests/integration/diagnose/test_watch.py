@@ -7,12 +7,14 @@ from __future__ import annotations
 
 import os
 import random
+import re
 import sys
 from collections import Counter
+from functools import partial
 
 import pytest
 from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection, ProbeRequest, WatchOrder
-from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.pursuit import Pursuit
+from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.pursuit import COPIES, Pursuit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.answer import answer_of, format_answer
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.client import client_lines
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.names import parse_names
@@ -20,7 +22,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.pag
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.probes import Probes
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.explain.question import look_up
 from support.explain import follow, read_state
-from support.losses import faults
+from support.losses import faults, without_offload
 from support.probes import explain_with_packets, run_pursuit, run_request
 from support.tunnel_cluster import CALICO, CILIUM_LINKS, FLANNEL, HOST_GW
 from support.waiting import wait_until
@@ -48,14 +50,16 @@ def explain(cluster, destination="default/web2", source="10.244.1.20"):
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(300 + 20 * ROUNDS)
+@pytest.mark.timeout(300 + 40 * ROUNDS)
 @pytest.mark.parametrize(("cni", "ipv6", "with_model"), [
     (FLANNEL, False, False), (CALICO, False, False), (HOST_GW, True, False), (HOST_GW, False, True)])
-def test_a_loss_at_a_random_step_is_placed(start_cluster, cni, ipv6, with_model):
+def test_a_loss_at_a_random_step_gets_its_place_and_cause(start_cluster, cni, ipv6, with_model):
     cluster, chance, counts = start_cluster(cni, ipv6=ipv6), random.Random(f"{cni} {ipv6}"), Counter()
     for n in cluster.numbers:
         cluster.start(f"server{n}", sys.executable, "-Sc", SERVER)
         wait_until(lambda n=n: ":9000" in cluster.hosts[f"server{n}"].exec("ss", "-lun"), "the server listens")
+    without_offload(cluster)
+    unexplained = []
     for _round in range(ROUNDS):
         n, m = chance.sample(cluster.numbers, 2)
         source, server = (f"2001:db8:{n}::20", f"2001:db8:{m}::10") if ipv6 else (f"10.244.{n}.20", f"10.244.{m}.10")
@@ -63,7 +67,7 @@ def test_a_loss_at_a_random_step_is_placed(start_cluster, cni, ipv6, with_model)
         if not ipv6 and connection.protocol == "tcp":
             connection = connection._replace(address=f"10.96.0.{m}", port=80)
         fault = chance.choice(list(faults(cluster, n, m, ipv6))) if chance.random() < 0.85 else None
-        assert cluster.connects(f"client{n}", server, 8080)
+        wait_until(partial(cluster.connects, f"client{n}", server, 8080, 1), "the last fault is over")
         if fault:
             cluster.run(fault.host, fault.damage)
         if with_model:
@@ -73,12 +77,20 @@ def test_a_loss_at_a_random_step_is_placed(start_cluster, cni, ipv6, with_model)
         else:
             # Only the source's node is watched at first.
             owners = {server: f"node{m}", source: f"node{n}", **{f"192.0.2.1{k}": f"node{k}" for k in cluster.numbers}}
-            paths = run_pursuit(Pursuit([(f"node{n}", connection)], [f"node{n}"], owners, [server]), cluster.nodes)
+            pursuit = Pursuit([(f"node{n}", connection)] * COPIES, [f"node{n}"], owners, [server])
+            pursuit.expects_loss = True
+            paths = run_pursuit(pursuit, cluster.nodes)
         assert {path.loss and path.loss[:3] for path in paths} == {fault and fault.place}, (fault, paths)
         counts[fault.place[0] if fault else "no fault"] += 1
         if fault:
             cluster.run(fault.host, fault.repair)
-    print(dict(counts))
+            causes = {path.loss.certain_cause.text for path in paths if path.loss.certain_cause}
+            assert all(fault.cause and re.search(fault.cause, cause) for cause in causes), (fault, causes)
+            if not causes and fault.place[0] != "between nodes":
+                unexplained.append(fault)
+    print(dict(counts), "without a cause:", unexplained)
+    # A sample of a few rounds may miss one.
+    assert len(unexplained) <= max((counts["in node"] + counts["in pod"]) // 10, 1), unexplained
 
 
 @pytest.mark.slow

@@ -18,7 +18,7 @@ from typing import NamedTuple
 from ..model import FAMILIES
 from ..sockets import Listener, PodSockets
 from .backend import legacy_tables
-from .namespaces import in_pods
+from .namespaces import in_pods, pids_by_namespace, pod_uid
 from .netlink import NETLINK_ROUTE, Netlink, attributes
 from .nft import nft_tables
 
@@ -29,8 +29,6 @@ _NETLINK_SOCK_DIAG, _SOCK_DIAG_BY_FAMILY, _INET_DIAG_SKV6ONLY, _DIAG_MESSAGE_SIZ
 _PROTOCOLS = {"tcp": (socket.IPPROTO_TCP, 10), "udp": (socket.IPPROTO_UDP, 7)}
 _RTM_GETLINK, _LINK_MESSAGE_SIZE, _IFLA_LINKINFO, _IFLA_INFO_KIND = 18, 16, 18, 1
 _MAPPED_PREFIX = bytes(10) + b"\xff\xff"
-#: The name of a pod's cgroup. systemd replaces the hyphens.
-_pod_uid = re.compile(r"pod([0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12})").findall
 _is_first_process = re.compile(r"^NSpid:(?:\s+\d+)+\s+1$", re.MULTILINE).search
 
 
@@ -50,7 +48,7 @@ def node_listeners() -> list[Listener] | None:
 
 def pod_sockets() -> list[PodSockets]:
     """Return each namespace that has a link to this one. Raises ``NetfilterError`` and ``OSError``."""
-    read = partial(_read_pod, _pids_by_namespace(), time.monotonic() + _SECONDS)
+    read = partial(_read_pod, pids_by_namespace(), time.monotonic() + _SECONDS)
     return in_pods(lambda address: not address.startswith(("127.", "fe80:")) and address != "::1", read)
 
 
@@ -120,14 +118,6 @@ def _may_redirect() -> bool:
                for link in links)
 
 
-def _pids_by_namespace() -> dict[int, list[str]]:
-    pids: dict[int, list[str]] = {}
-    for pid in filter(str.isdigit, os.listdir("/proc")):
-        with suppress(OSError):
-            pids.setdefault(os.stat(f"/proc/{pid}/ns/net").st_ino, []).append(pid)
-    return pids
-
-
 def _process(pid: str) -> _Process | None:
     """Return None if the process has ended."""
     try:
@@ -136,11 +126,9 @@ def _process(pid: str) -> _Process | None:
         if not _is_first_process(status):
             return _Process(name, None, "")
         started = int(_read(f"/proc/{pid}/stat").rpartition(")")[2].split()[19]) / os.sysconf("SC_CLK_TCK")
-        # If the node itself is a pod, the last name is that of the inner one.
-        uids = _pod_uid(_read(f"/proc/{pid}/cgroup"))
     except (OSError, IndexError):
         return None
-    return _Process(name, time.clock_gettime(time.CLOCK_BOOTTIME) - started, uids[-1].replace("_", "-") if uids else "")
+    return _Process(name, time.clock_gettime(time.CLOCK_BOOTTIME) - started, pod_uid(pid))
 
 
 def _read(path: str) -> str:

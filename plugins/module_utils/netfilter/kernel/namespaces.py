@@ -8,10 +8,12 @@ from __future__ import annotations
 import ctypes
 import glob
 import os
+import re
 import socket
 import struct
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from typing import TypeVar
 
 from .interfaces import local_addresses
@@ -23,6 +25,8 @@ _CLONE_NEWNET = 0x40000000
 _RTM_NEWNSID, _RTM_GETNSID, _NLM_F_REQUEST, _NETNSA_NSID, _NETNSA_FD = 88, 90, 1, 1, 3
 #: The header of netlink with an empty ``rtgenmsg``, and an attribute with a number.
 _HEADER, _NUMBER = struct.Struct("=IHH12x"), struct.Struct("=HHi")
+#: The name of a pod's cgroup. systemd replaces the hyphens.
+_POD_CGROUP = r"pod([0-9a-f]{8}(?:[-_][0-9a-f]{4}){3}[-_][0-9a-f]{12})"
 _Result = TypeVar("_Result")
 
 
@@ -75,6 +79,24 @@ def in_pods(is_wanted: Callable[[str], bool], action: Callable[[int, list[str]],
 
     with open("/proc/thread-self/ns/net", "rb") as own, ThreadPoolExecutor(1) as thread:
         return thread.submit(visit_all, own.fileno()).result()
+
+
+def pids_by_namespace() -> dict[int, list[str]]:
+    """Return the running processes by the inode of their network namespace."""
+    pids: dict[int, list[str]] = {}
+    for pid in filter(str.isdigit, os.listdir("/proc")):
+        with suppress(OSError):
+            pids.setdefault(os.stat(f"/proc/{pid}/ns/net").st_ino, []).append(pid)
+    return pids
+
+
+def pod_uid(pid: str) -> str:
+    """Return the UID of the Pod to which a process belongs; empty if its cgroup does not tell."""
+    uids: list[str] = []
+    with suppress(OSError), open(f"/proc/{pid}/cgroup", encoding="utf-8", errors="replace") as file:
+        uids = re.findall(_POD_CGROUP, file.read())
+    # If the node itself is a pod, the last name is that of the inner one.
+    return uids[-1].replace("_", "-") if uids else ""
 
 
 def _enter(namespace: int) -> None:

@@ -200,7 +200,10 @@ class Evidence:
 
     @property
     def failed_connection(self) -> Connection | None:
-        """The connection that is worth following; None if one has arrived, or if the failure has an excuse."""
+        """The connection that is worth following; None if all packets arrive, or if the failure has an excuse."""
+        if self._arrived and self.measurement(None).large in (Result.FAILS, Result.PROBABLY_FAILS):
+            size = next(trial.sizes.mtu for trial in reversed(self.trials) if trial.sizes)
+            return self._arrived.connection.echo._replace(size=size)
         if not self.trials or self.measurement(None).result not in (Result.FAILS, Result.UNCLEAR, Result.STOPPED):
             return None
         certain = [leaving.connection for leaving in self._possible if self._is_certain(leaving)]

@@ -14,15 +14,15 @@ from ....module_utils.netfilter.model import IPV6
 from ..across.mtu import LARGE_PACKETS_LOST
 from ..report.audit import Audit, with_findings
 from .expectations import Expectations
-from .judge import SUSPECTS
+from .judge import advice_for
 from .measurement import NOT_MEASURED, TO_SERVICE, Measurement, PlacedLoss, Result, losses_in, measurements_in
 from .observed import Place
 
 PATH_FAILS = Code(
     "path-fails", BROKEN, "with `nodenet_connect`: real connections to pods fail, although rules and routes let them "
     "pass. The finding belongs to the node at which the packets are lost",
-    "Check firewalls, security groups and source address checks between the nodes, in both directions and also for "
-    "the port of a tunnel. Then check the tunnel's checksum offload: ethtool -K DEVICE tx-checksum-ip-generic off")
+    "Check firewalls, security groups and source address checks between the nodes, in both directions. "
+    "metal.nodenet.explain with nodenet_connect shows where a connection is lost")
 #: The audit reports the same code if the links of the nodes show the cause.
 MEASURED_MTU = LARGE_PACKETS_LOST._replace(fix=(
     "Lower the MTU of the pods in the configuration of the CNI, or raise that of the network between the nodes. Let "
@@ -47,14 +47,12 @@ def with_measurements(audit: Audit, by_host: Mapping[str, Summary]) -> Audit:
                                        for host, summary in by_host.items()}}
     hosts = {summary.get(NODE): host for host, summary in summaries.items()}
     findings: dict[str, list[Finding]] = {host: [] for host in by_host}
-    # The audit has already judged a rule that closes a cluster IP.
     placed = [(summary[NODE], family, loss) for summary in by_host.values() for family, loss in losses_in(summary)
-              if loss.result in (Result.FAILS, Result.PROBABLY_FAILS)
-              or (loss.result == Result.STOPPED and (loss.peer or loss.is_dns))]
+              if _is_alarm(loss)]
     blamed = _blamed([loss for _node, _family, loss in placed])
     for (node, family, loss), culprit in zip(placed, blamed):
         ends = hosts[node], hosts.get(loss.peer or max(loss.nodes, key=node.__ne__), "")
-        if not expectations.explains(*ends, Measurement(loss.peer, loss.result)):
+        if not expectations.explains(*ends, Measurement(loss.peer, Result.STOPPED if loss.code else loss.result)):
             findings[hosts[culprit]].append(_of_loss(loss, family, culprit))
     for host, summary in by_host.items():
         # If the audit has named the cause, the advice for paths without one would mislead.
@@ -63,6 +61,13 @@ def with_measurements(audit: Audit, by_host: Mapping[str, Summary]) -> Audit:
         findings[host] += _findings(summary, [*explained, *_with_known_place(summary, placed, blamed)])
     return with_findings(audit._replace(summaries=summaries),
                          {host: merge_subjects(of_host).values() for host, of_host in findings.items()})
+
+
+def _is_alarm(loss: PlacedLoss) -> bool:
+    if loss.result == Result.STOPPED:
+        # The audit has already judged a rule that closes a cluster IP.
+        return bool(loss.peer or loss.is_dns) and not loss.is_large
+    return loss.result in (Result.FAILS, Result.PROBABLY_FAILS) and not loss.is_large
 
 
 def _blamed(losses: Sequence[PlacedLoss]) -> list[str]:
@@ -91,14 +96,15 @@ def _with_known_place(summary: Summary, placed: Sequence[tuple[str, str, PlacedL
 def _of_loss(loss: PlacedLoss, family: str, culprit: str) -> Finding:
     over = " over IPv6" if family == IPV6 else ""
     what = "queries to the cluster's DNS" if loss.is_dns else "connections"
+    is_between = loss.place == Place.BETWEEN and len(loss.nodes) > 1
     # The subjects name the other nodes, so that one cause is one finding.
-    detail = f"packets are lost between {culprit} and other nodes" if loss.place == Place.BETWEEN else loss.detail
+    detail = f"packets are lost between {culprit} and other nodes" if is_between else loss.detail
     code = DNS_SILENT if loss.is_dns else PATH_FAILS
     if loss.result != Result.FAILS:
         code = DOUBTFUL
     symptom = f"real {what}{over} fail"
     finding = code.finding(f"{symptom}: {detail}", [loss.title]).caused_by(detail, symptom)
-    return finding if loss.result == Result.STOPPED else finding._replace(fix=f"Check {SUSPECTS[loss.place]}")
+    return finding if loss.result == Result.STOPPED else finding._replace(fix=loss.fix or advice_for(loss.place))
 
 
 def _findings(summary: Summary, explained: Sequence[Measurement]) -> Iterator[Finding]:
@@ -123,7 +129,13 @@ def _findings(summary: Summary, explained: Sequence[Measurement]) -> Iterator[Fi
         if not measured.peer:
             yield from _of_dns(measured, over)
         else:
-            yield from _of_peer(measured, over, f"{summary[NODE]} to {measured.peer}")
+            yield from _of_peer(measured, over, f"{summary[NODE]} to {measured.peer}",
+                                _large_loss(summary, family, measured.peer))
+
+
+def _large_loss(summary: Summary, family: str, peer: str) -> PlacedLoss | None:
+    return next((loss for of_family, loss in losses_in(summary)
+                 if loss.is_large and (of_family, loss.peer) == (family, peer)), None)
 
 
 def _of_dns(measured: Measurement, over: str) -> Iterator[Finding]:
@@ -136,7 +148,7 @@ def _of_dns(measured: Measurement, over: str) -> Iterator[Finding]:
         yield NOT_CONNECTED.finding(f"no real query proves that the cluster's DNS answers{over}: {measured.detail}")
 
 
-def _of_peer(measured: Measurement, over: str, pair: str) -> Iterator[Finding]:
+def _of_peer(measured: Measurement, over: str, pair: str, large_loss: PlacedLoss | None) -> Iterator[Finding]:
     if measured.result == Result.FAILS:
         yield PATH_FAILS.finding(f"real connections between pods{over} fail ({measured.detail}), although the rules "
                                  "and routes of both nodes let them pass", [pair])
@@ -149,5 +161,9 @@ def _of_peer(measured: Measurement, over: str, pair: str) -> Iterator[Finding]:
                                     "pods get no reply", [pair])
     elif measured.large != Result.WORKS:
         code = {Result.FAILS: MEASURED_MTU, Result.PROBABLY_FAILS: DOUBTFUL}.get(measured.large, NOT_CONNECTED)
-        yield code.finding(f"the path between pods{over} has a smaller MTU than the pods: "
-                           f"{measured.large_detail}", [pair])
+        if large_loss:
+            yield code.finding(f"full-sized packets between pods{over} vanish: {large_loss.detail}",
+                               [pair])._replace(fix=large_loss.fix)
+        else:
+            yield code.finding(f"the path between pods{over} has a smaller MTU than the pods: "
+                               f"{measured.large_detail}", [pair])

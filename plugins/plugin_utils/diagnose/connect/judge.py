@@ -7,23 +7,29 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ....module_utils.diagnosis import drops
+from ....module_utils.diagnosis.checks.pod_routes import POD_ROUTE, ROUTING_RULE
+from ....module_utils.probes.counter_names import OF_MTU
 from ....module_utils.probes.model import Attempt, AttemptOutcome, Expectation, Prediction, SizeOutcome, Sizes
 from .measurement import Measurement, Result
-from .observed import Loss, ObservedPath, Place
+from .observed import Loss, Place
 
 #: By the kind of a place: what can lose a packet there without a trace in the node's rules and routes.
-SUSPECTS = {
+_SUSPECTS = {
     Place.IN_NODE: "neighbour entries (ip neigh), the bridge (bridge link, bridge fdb, ebtables), queues and programs "
-    "on the links (tc -s qdisc, bpftool net), IPsec policies (ip xfrm policy), and the drops of conntrack -S. If the "
-    "packet came through a tunnel, also the sender's checksum offload (ethtool -k)",
-    Place.BETWEEN: "switches, routers, firewalls and source address checks between the nodes, also for the port of a "
-    "tunnel; the sender's neighbour entry (ip neigh); and the tunnel's checksum offload: ethtool -K DEVICE "
-    "tx-checksum-ip-generic off",
+    "on the links (tc -s qdisc, bpftool net), IPsec policies (ip xfrm policy), and the drops of conntrack -S",
+    Place.BETWEEN: "switches, routers, firewalls and source address checks between the nodes, and the sender's "
+    "neighbour entry (ip neigh)",
     Place.IN_POD: "whether the pod listens on this port, and not only on 127.0.0.1; its own rules, such as those of a "
     "sidecar; and its routes and neighbour entries",
     Place.BEYOND: "the hosts and firewalls from there on, and whether they have a route back to the packet's source",
     Place.UNSEEN: "whether the client has sent in that time, and from that address; its routes and firewalls; and "
     "which host announces the destination by ARP or BGP"}
+_OF_TUNNEL = ("Also check that the tunnel's port is open, and the sender's checksum offload: ethtool -K DEVICE "
+              "tx-checksum-ip-generic off")
+#: Nobody closes a way between pods on purpose by these means.
+_NEVER_INTENDED = {code.name for code in (drops.FORWARDING_OFF, drops.BRIDGE_NETFILTER_OFF, drops.NO_ROUTE,
+                                          drops.RP_FILTER, drops.LINK_DOWN, POD_ROUTE, ROUTING_RULE)}
 #: What a single attempt proves, by its outcome. The other outcomes prove nothing.
 _RESULTS = {AttemptOutcome.ANSWERED: Result.WORKS, AttemptOutcome.REFUSED: Result.WORKS,
             AttemptOutcome.SERVER_FAILURE: Result.ERRORS, AttemptOutcome.NO_REPLY: Result.PROBABLY_FAILS,
@@ -52,20 +58,42 @@ def loss_text(loss: Loss) -> str:
     return f"{loss.text}: {'; '.join(loss.signs)}" if loss.signs else loss.text
 
 
-def judge_loss(paths: Sequence[ObservedPath], prediction: Prediction | None) -> Result:
-    """Return the result for equal connections of which the first has failed.
+def advice_for(place: Place, has_tunnel: bool = False) -> str:
+    """Return what to check at the place of a loss without a known cause."""
+    is_outer = has_tunnel and place in (Place.IN_NODE, Place.BETWEEN)
+    return f"Check {_SUSPECTS[place]}. {_OF_TUNNEL}" if is_outer else f"Check {_SUSPECTS[place]}"
 
-    ``prediction``: that of the node within which it was lost.
-    """
-    losses = [path.loss for path in paths if path.loss]
-    place = losses[0].place
-    if place in (Place.IN_POD, Place.BEYOND, Place.UNSEEN):
+
+def fix_of(loss: Loss) -> str:
+    """Return the fix for the cause of a loss, or else what to check."""
+    return loss.certain_cause.fix if loss.certain_cause else advice_for(loss.place, loss.has_tunnel)
+
+
+def cause_text(loss: Loss) -> str:
+    """Return the cause of a loss with its pod; empty if there is not even a candidate."""
+    if loss.cause is None:
+        return ""
+    text = f"in the pod {loss.pod}, {loss.cause.text}" if loss.pod else loss.cause.text
+    return text if loss.cause.is_certain else f"a possible cause is that {text}"
+
+
+def refutes_mtu(loss: Loss) -> bool:
+    """Return whether large packets are shown to be lost for another reason than an MTU."""
+    return bool(loss.cause and loss.cause.counter and loss.cause.counter not in OF_MTU)
+
+
+def judge_loss(losses: Sequence[Loss]) -> Result:
+    """Return the result for equal connections that have failed."""
+    loss, prediction = losses[0], losses[0].prediction
+    is_fault = bool(loss.certain_cause and loss.certain_cause.code in _NEVER_INTENDED)
+    if loss.pod or (loss.place in (Place.IN_POD, Place.BEYOND, Place.UNSEEN) and not is_fault):
         # What a pod does with its packets is not the fault of the network.
         return Result.UNCLEAR
-    if place == Place.IN_NODE and (prediction is None or prediction.outcome != Expectation.PASSES):
-        return _EXCUSES.get(prediction.outcome, Result.UNCLEAR) if prediction else Result.UNCLEAR
+    expected = prediction.outcome if prediction else Expectation.OPEN
+    if loss.place == Place.IN_NODE and expected != Expectation.PASSES and not is_fault:
+        return _EXCUSES.get(expected, Result.UNCLEAR)
     # Any network loses a single packet now and then.
-    return Result.FAILS if sum(loss.nodes == losses[0].nodes for loss in losses) > 1 else Result.PROBABLY_FAILS
+    return Result.FAILS if sum(other.nodes == loss.nodes for other in losses) > 1 else Result.PROBABLY_FAILS
 
 
 def _judge_sizes(results: Sequence[Sizes], tcp_bytes: int, echoes: Sequence[Prediction | None],

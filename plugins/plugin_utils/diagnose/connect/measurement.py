@@ -80,6 +80,11 @@ class PlacedLoss(NamedTuple):
     nodes: Sequence[str]
     detail: str
     steps: Sequence[str]
+    fix: str = ""
+    #: The code of a rule or route that certainly is the cause.
+    code: str = ""
+    #: Only full-sized packets are lost, and no MTU is the reason.
+    is_large: bool = False
 
 
 def losses_in(summary: Summary) -> list[tuple[str, PlacedLoss]]:

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from itertools import takewhile
 from typing import NamedTuple
 
 from ....module_utils.messages import first_names
@@ -21,6 +22,8 @@ from ....module_utils.probes.model import (
     Attempt,
     AttemptOutcome,
     Connection,
+    LossCause,
+    Prediction,
     Sighting,
     WatchReport,
 )
@@ -73,6 +76,20 @@ class Loss(NamedTuple):
     in_reply: bool = False
     #: What else was seen there, such as an ARP request without a reply.
     signs: tuple[str, ...] = ()
+    #: The pod whose rules, routes and counters can have the cause; empty for those of the node.
+    pod: str = ""
+    #: Whether the packet was in a tunnel at some step. For the other two, see ``LostPacket``.
+    has_tunnel: bool = False
+    is_stray: bool = False
+    is_misaddressed: bool = False
+    #: What the node or pod should do with the connection as it has arrived there, and why it was lost.
+    prediction: Prediction | None = None
+    cause: LossCause | None = None
+
+    @property
+    def certain_cause(self) -> LossCause | None:
+        """The cause, unless it is only a candidate."""
+        return self.cause if self.cause and self.cause.is_certain else None
 
     @property
     def nodes(self) -> list[str]:
@@ -92,6 +109,11 @@ class ObservedPath(NamedTuple):
     loss: Loss | None
     #: False for a client outside that has set no tag. Its packets are recognised only while they have its address.
     is_tagged: bool = True
+
+    @property
+    def last_step(self) -> ObservedStep | None:
+        """The last sighting of the packet that was lost; None if it was not seen at all."""
+        return next(reversed(self.reply if self.loss and self.loss.in_reply else self.request), None)
 
     @property
     def target(self) -> str:
@@ -122,7 +144,11 @@ class Observation:
         if attempt.outcome == AttemptOutcome.IGNORED and not path.reply and self._may_have_arrived(path, loss):
             # A UDP server need not answer.
             return path
-        return path._replace(loss=loss._replace(signs=tuple(dict.fromkeys(self._signs(path, loss, steps)))))
+        path = path._replace(loss=loss)
+        return path._replace(loss=loss._replace(
+            signs=tuple(dict.fromkeys(self._signs(path, loss, steps))),
+            has_tunnel=any(step.seen.outer_source for step in steps),
+            is_misaddressed=bool(_misaddressed(path.last_step, loss, steps))))
 
     def path_of_client(self, tag: int, connection: Connection) -> ObservedPath:
         """Return the path of a client outside the cluster. It has worked if a reply has left for the client."""
@@ -151,19 +177,28 @@ class Observation:
             return self._at_source(path)
         # A reset comes from the place that the request has reached.
         in_reply = bool(path.reply) and path.attempt.outcome != AttemptOutcome.REFUSED
-        last = path.reply[-1] if in_reply else path.request[-1]
+        last = _last_of_host(path.reply if in_reply else path.request)
         place, other, where = self._place_after(last)
         if not path.is_tagged and place == Place.IN_NODE and not in_reply:
             place, where = Place.BEYOND, f"within {last.node} or behind it. Only the printed command shows more"
         verb = "is refused" if path.attempt.outcome == AttemptOutcome.REFUSED else "is lost"
-        return Loss(place, last.node, other, f"the {'reply' if in_reply else 'request'} {verb} {where}", in_reply)
+        return Loss(place, last.node, other, f"the {'reply' if in_reply else 'request'} {verb} {where}", in_reply,
+                    pod="" if place == Place.IN_NODE else last.seen.pod, is_stray=self._is_stray(last.seen))
+
+    def _is_stray(self, seen: Sighting) -> bool:
+        """Return whether a packet for a watched pod leaves as it is, for another host than the pod's node."""
+        owners = [node for node, report in self._reports.items() if seen.destination in report.pods]
+        if not owners or seen.exit not in (TO_NETWORK, INTO_VPN) or seen.outer_source:
+            return False
+        return seen.next_hop not in self._reports[owners[0]].addresses
 
     def _at_source(self, path: ObservedPath) -> Loss:
         source, report = path.attempt.connection.source, self._reports.get(path.node)
         if report is None:
             return Loss(Place.UNSEEN, path.node, "", f"the request was not seen on {first_names(list(self._reports))}")
         if source in report.pods:
-            return Loss(Place.IN_POD, path.node, source, f"the request does not leave the pod {source} on {path.node}")
+            return Loss(Place.IN_POD, path.node, source, f"the request does not leave the pod {source} on {path.node}",
+                        pod=source)
         return Loss(Place.IN_NODE, path.node, "", f"the request is lost within {path.node}, before any interface")
 
     def _place_after(self, last: ObservedStep) -> tuple[Place, str, str]:
@@ -171,6 +206,8 @@ class Observation:
         node, seen = last
         if seen.pod and not seen.is_outgoing:
             return Place.IN_POD, seen.pod, f"in the pod {seen.pod} on {node}"
+        if seen.pod and seen.exit:
+            return Place.BEYOND, "", f"after it leaves the pod {seen.pod} on {seen.link}, past the rules of {node}"
         if seen.pod:
             return Place.IN_NODE, "", f"within {node}, after it has left the pod {seen.pod}"
         if seen.exit == TO_POD and seen.destination not in self._reports[node].pods:
@@ -178,6 +215,10 @@ class Observation:
         if seen.exit not in (TO_NETWORK, INTO_VPN):
             verb = "enters" if seen.is_outgoing else "arrives on"
             return Place.IN_NODE, "", f"within {node}, after it {verb} {seen.link}"
+        return self._place_outside(last)
+
+    def _place_outside(self, last: ObservedStep) -> tuple[Place, str, str]:
+        node, seen = last
         destination = seen.outer_destination or seen.destination
         owners = (self._owner(address) for address in (seen.next_hop, destination))
         other = next((owner for owner in owners if owner not in ("", node)), "")
@@ -194,12 +235,10 @@ class Observation:
         yield from self._unanswered(path, loss)
         for step in _in_order(steps, [ICMP_ERROR])[:1]:
             yield f"ICMP {step.seen.detail} from {step.seen.source}"
-        for last in (path.reply if loss.in_reply else path.request)[-1:]:
-            seen = last.seen
-            for step in steps:
-                is_later = step.seen.kind == seen.kind and step.seen.ttl <= seen.ttl and step.node in loss.nodes
-                if is_later and step.seen.is_misaddressed and step.seen.pod in ("", seen.destination):
-                    yield f"it arrives on {step.seen.link} of {step.host} with the MAC address of another host"
+        for step in _misaddressed(path.last_step, loss, steps):
+            yield f"it arrives on {step.seen.link} of {step.host} with the MAC address of another host"
+        if path.last_step:
+            seen = path.last_step.seen
             if seen.exit == INTO_VPN:
                 yield f"{seen.link} hides the packet, so either node can also have dropped its outer packet"
             elif seen.exit == TO_NETWORK and seen.next_hop != seen.destination and not self._owner(seen.next_hop):
@@ -224,6 +263,19 @@ class Observation:
             if is_of_pod or (loss.place == Place.IN_NODE and asked.sender in ("", *report.addresses)):
                 reply = "neighbour advertisement" if ":" in asked.address else "ARP reply"
                 yield f"no {reply} for {asked.address} ({asked.pod or loss.node} {asked.link})"
+
+
+def _last_of_host(steps: Sequence[ObservedStep]) -> ObservedStep:
+    """Return the last step. A frame from a pod's macvlan also passes its parent, but not the node's rules."""
+    leaving = takewhile(lambda step: step.seen.is_outgoing, reversed(steps))
+    return next((step for step in leaving if step.seen.pod and step.seen.exit), steps[-1])
+
+
+def _misaddressed(last: ObservedStep | None, loss: Loss, steps: Sequence[ObservedStep]) -> list[ObservedStep]:
+    """Return where a lost packet has arrived with a wrong MAC address."""
+    return [step for step in steps if last and step.seen.is_misaddressed and step.node in loss.nodes
+            and step.seen.kind == last.seen.kind and step.seen.ttl <= last.seen.ttl
+            and step.seen.pod in ("", last.seen.destination)]
 
 
 def _in_order(steps: Iterable[ObservedStep], kinds: Collection[str]) -> list[ObservedStep]:

@@ -10,10 +10,13 @@ from __future__ import annotations
 
 import secrets
 from collections.abc import Iterable, Mapping, Sequence
+from itertools import zip_longest
 
 from ....module_utils.probes.model import (
     Attempt,
     Connection,
+    LossCause,
+    LostPacket,
     Prediction,
     ProbeRequest,
     ProbeResponse,
@@ -21,12 +24,16 @@ from ....module_utils.probes.model import (
     WatchReport,
 )
 from ....module_utils.probes.tags import MOST_TAGS
-from .observed import Observation, ObservedPath, Place
+from .counted import closed_queue, counted_cause
+from .lost_packets import lost_packet
+from .observed import Loss, Observation, ObservedPath, Place
 
 #: A watcher lives for this many seconds, and for so many more for each node.
 _LIFE, _LIFE_PER_NODE = 60, 15
 #: How often the watch is repeated with nodes to which packets have gone unexpectedly.
 _MOST_REPEATS = 2
+#: How often a connection that has failed is opened with a tag. The counters need several packets.
+COPIES = 6
 _START, _SEND, _FETCH, _TRACE, _DONE = range(5)
 
 
@@ -47,16 +54,20 @@ class Pursuit:
         self.client_ports: Sequence[int] = ()
         #: How much longer the rounds take, because Ansible passes other hosts, too.
         self.extra_seconds = 0.0
-        #: Whether the node of a loss traces the connection as it has arrived there.
-        self.asks_rules = False
+        #: Whether the watchers read the drop counters. The connections are then opened more slowly.
+        self.expects_loss = False
+        #: See ``ProbeRequest``.
+        self.uids: Mapping[str, str] = {}
         self.paths: list[ObservedPath] = []
-        self.predictions: dict[tuple[str, Connection], Prediction] = {}
         #: The addresses of the pods that were watched.
         self.pods: set[str] = set()
         #: Why a node could not take part.
         self.problems: dict[str, str] = {}
         self.prefix, self._name, self._stage, self._repeats = 0, "", _START, 0
         self._attempts: dict[int, tuple[str, Attempt]] = {}
+        self._reports: Mapping[str, WatchReport] = {}
+        #: By node: a packet for each group of equal losses, with the positions of their paths.
+        self._lost: dict[str, list[tuple[LostPacket, list[int]]]] = {}
 
     @property
     def awaits_client(self) -> bool:
@@ -71,7 +82,7 @@ class Pursuit:
         """Return the requests of the next round by node; none if all is done."""
         while self._stage != _DONE:
             if requests := self._requests():
-                return requests
+                return {node: request._replace(uids=self.uids) for node, request in requests.items()}
             self._stage += 1
         return {}
 
@@ -80,19 +91,19 @@ class Pursuit:
             self.prefix, self._name = (secrets.randbelow((1 << 24) - 1) + 1) << 8, secrets.token_hex(16)
             return dict.fromkeys(self._watching, ProbeRequest(watch=self._order()))
         if self._stage == _SEND:
-            return {node: ProbeRequest(tagged=self._tagged(node), seconds=2)
+            return {node: ProbeRequest(tagged=self._tagged(node), seconds=2, is_spread=self.expects_loss)
                     for node in self._watching if self._tagged(node)}
         if self._stage == _FETCH:
             return dict.fromkeys(self._watching, ProbeRequest(fetch=self._name))
-        traced: dict[str, set[Connection]] = {}
-        for node, connection in filter(None, map(arrival_at_loss, self.paths)):
-            traced.setdefault(node, set()).add(connection)
-        return {node: ProbeRequest(traced=sorted(traced[node])) for node in traced if self.asks_rules}
+        return {node: ProbeRequest(lost=[packet for packet, _positions in groups])
+                for node, groups in self._lost.items()}
 
     def _order(self) -> WatchOrder:
         of_nodes = [address for address, node in self._owners.items() if node in self._nodes]
         order = WatchOrder(self.prefix, self._name, list(dict.fromkeys([*self._addresses, *of_nodes]))[:MOST_TAGS],
                            _LIFE + _LIFE_PER_NODE * len(self._nodes) + self.client_seconds + self.extra_seconds)
+        if self.expects_loss:
+            order = order._replace(counts=True, seconds=order.seconds + len(self._connections) / 2)
         if not self.client_seconds:
             return order
         [(_node, connection)] = self._connections
@@ -112,10 +123,14 @@ class Pursuit:
                               for (tag, _connection), result in zip(self._tagged(node), response.trials)
                               for attempt in result.attempts}
         elif stage == _FETCH:
-            self._observe({node: response.report for node, response in answered.items() if response.report})
+            self._reports = {node: response.report for node, response in answered.items() if response.report}
+            self._observe(self._reports)
+            self._group_losses()
         elif stage == _TRACE:
-            self.predictions = {(node, prediction.connection): prediction
-                                for node, response in answered.items() for prediction in response.incoming}
+            for node, groups in self._lost.items():
+                traced = answered[node].incoming if node in answered else ()
+                for (_packet, positions), prediction in zip_longest(groups, traced):
+                    self._add_cause(positions, prediction)
 
     def _observe(self, reports: Mapping[str, WatchReport]) -> None:
         observation = Observation(reports, lambda address: self._owners.get(address, ""))
@@ -134,16 +149,28 @@ class Pursuit:
             self._nodes += sorted(unexpected)
             self._stage, self._repeats = _START, self._repeats + 1
 
+    def _group_losses(self) -> None:
+        """Choose the packets that are traced again."""
+        groups: dict[tuple[Loss, Connection, str], list[int]] = {}
+        for position, path in enumerate(self.paths):
+            if path.loss:
+                key = path.loss._replace(signs=()), path.attempt.connection, path.target
+                groups.setdefault(key, []).append(position)
+        self._lost = {}
+        for (loss, _connection, _target), positions in groups.items():
+            if packet := lost_packet(self.paths[positions[0]], loss):
+                self._lost.setdefault(loss.node, []).append((packet, positions))
 
-def arrival_at_loss(path: ObservedPath) -> tuple[str, Connection] | None:
-    """Return the node within which a connection is lost, and the connection as it has arrived there."""
-    if path.loss is None or path.loss.place != Place.IN_NODE:
-        return None
-    node, connection = path.loss.node, path.attempt.connection
-    for step in path.request:
-        if step.node == node == path.node:
-            return node, connection._replace(source=step.seen.source)
-        if step.node == node:
-            return node, Connection(step.seen.source, step.seen.destination, step.seen.destination_port,
-                                    connection.protocol)
-    return node, connection
+    def _add_cause(self, positions: Sequence[int], prediction: Prediction | None) -> None:
+        """Complete some equal losses. A rule or route that is certain says more than the counter that it raises."""
+        paths, cause = [self.paths[position] for position in positions], prediction.cause if prediction else None
+        if paths[0].loss and not (cause and cause.is_certain):
+            cause = self._counted(paths[0].loss, paths, prediction.next_links if prediction else ()) or cause
+        for position, path in zip(positions, paths):
+            if path.loss:
+                self.paths[position] = path._replace(loss=path.loss._replace(cause=cause, prediction=prediction))
+
+    def _counted(self, loss: Loss, paths: Sequence[ObservedPath], next_links: Sequence[str]) -> LossCause | None:
+        times = [path.last_step.seen.time if path.last_step else path.attempt.time for path in paths]
+        sent, report = [path.attempt.time for path in self.paths if path.node == loss.node], self._reports[loss.node]
+        return closed_queue(report, loss.pod, next_links) or counted_cause(report, loss.pod, times, sent)

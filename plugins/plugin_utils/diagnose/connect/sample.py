@@ -11,14 +11,14 @@ from typing import NamedTuple
 
 from ....module_utils.kube_proxy.objects.cluster import Node
 from ....module_utils.probes.model import DNS, LOST, Connection
-from .judge import judge_loss, loss_text
+from .judge import cause_text, fix_of, judge_loss, loss_text, refutes_mtu
 from .measurement import PlacedLoss, Result
-from .observed import ObservedPath, Place, step_lines
-from .pursuit import Pursuit, arrival_at_loss
+from .observed import Loss, ObservedPath, Place, step_lines
+from .pursuit import COPIES, Pursuit
 from .targets import Route
 
-#: The size of the sample, and how often each of its connections is opened.
-_MOST_FOLLOWED, _COPIES = 12, 4
+#: The size of the sample.
+_MOST_FOLLOWED = 12
 
 
 class Failure(NamedTuple):
@@ -41,7 +41,7 @@ class Sample:
         counts: Counter[str] = Counter()
         ranks = []
         for failure in failures:
-            ranks.append((not failure.route.peer, counts[failure.route.node]))
+            ranks.append((bool(failure.connection.size), not failure.route.peer, counts[failure.route.node]))
             counts[failure.route.node] += 1
         self._failures = [failure for _rank, failure in sorted(zip(ranks, failures))][:_MOST_FOLLOWED]
         ends = {}
@@ -50,9 +50,9 @@ class Sample:
             ends.update((server.address, node) for node, server in route.servers)
         owners = {**{address: name for name, node in nodes.items() for address in node.addresses}, **ends}
         owners.pop("", None)
-        connections = [(failure.route.node, failure.connection) for failure in self._failures] * _COPIES
+        connections = [(failure.route.node, failure.connection) for failure in self._failures] * COPIES
         self.pursuit = Pursuit(connections, filter(None, [*dict(connections), *ends.values()]), owners, ends)
-        self.pursuit.asks_rules, self.pursuit.extra_seconds = True, len(nodes) / 2
+        self.pursuit.expects_loss, self.pursuit.extra_seconds = True, len(nodes) / 2
 
     def results(self) -> Iterator[tuple[Failure, PlacedLoss | None]]:
         """Yield each failure that was followed with its place; None if it has not happened again."""
@@ -63,19 +63,26 @@ class Sample:
                 yield failure, self._placed(failure, [path for path in paths if path.attempt.outcome in LOST])
 
     def _placed(self, failure: Failure, lost: Sequence[ObservedPath]) -> PlacedLoss | None:
-        if not lost or lost[0].loss is None:
+        losses, is_large = [path.loss for path in lost if path.loss], bool(failure.connection.size)
+        if not losses or (is_large and not refutes_mtu(losses[0])):
             return None
-        loss, arrival = lost[0].loss, arrival_at_loss(lost[0])
-        prediction = self.pursuit.predictions.get(arrival) if arrival else None
-        result, detail = judge_loss(lost, prediction), loss_text(loss)
-        if prediction and prediction.reason:
-            detail += f". There, {prediction.reason}"
+        loss, result = losses[0], judge_loss(losses)
+        cause = loss.certain_cause
         if result == Result.FAILS and loss.place == Place.IN_NODE and self._may_be_gone(failure):
             result = Result.UNCLEAR
         return PlacedLoss(failure.route.peer, failure.title, failure.connection.protocol == DNS, result, loss.place,
-                          loss.nodes, detail, step_lines(lost[0]))
+                          [loss.node] if cause else loss.nodes, _detail(loss), step_lines(lost[0]), fix_of(loss),
+                          cause.code if cause else "", is_large)
 
     def _may_be_gone(self, failure: Failure) -> bool:
         """Return whether a watcher has missed an endpoint. Packets for a deleted pod are lost within its node."""
         endpoints = [server.address for _node, server in failure.route.servers] or [failure.connection.address]
         return not self.pursuit.pods.issuperset(endpoints)
+
+
+def _detail(loss: Loss) -> str:
+    # Without the other node, one cause is one finding.
+    if loss.certain_cause and loss.place == Place.BETWEEN:
+        return f"on {loss.node}, {cause_text(loss)}"
+    reason = cause_text(loss) or (loss.prediction.reason if loss.prediction and loss.place == Place.IN_NODE else "")
+    return f"{loss_text(loss)}. On {loss.node}, {reason}" if reason else loss_text(loss)

@@ -208,6 +208,8 @@ def _contradicts_no(question: Question, paths: Sequence[Path], proof: Proof) -> 
 def _caveat(question: Question, proof: Proof | None) -> str:
     if proof and (proof.watched.answered or proof.has_failed or proof.working):
         return ""
+    if question.destination.is_tested:
+        return ""
     if not question.source.node:
         return "A prediction: nodenet_watch=30 tests it."
     return "A prediction: no packet has proved it." if proof else "A prediction: nodenet_connect=true tests it."
@@ -250,31 +252,44 @@ def _details(word: Word, predicted: Word, paths: Sequence[Path], remarks: Findin
     if word is Word.YES:
         yield from (("Rule", f"{visit.node}: {describe_step(step)}")
                     for visit in paths[0].visits for step in visit.steps if step.effect == DNAT)
-    yield from _causes(paths, has_failed=bool(proof and proof.has_failed))
+    yield from _causes(paths, has_failed=bool(proof and proof.has_failed),
+                       is_settled=bool(proof and proof.watched.has_all_causes))
     yield from _remarks(remarks)
     if proof:
         yield from proof.causes()
         yield from proof.tests(expected={Word.YES: True, Word.NO: False}.get(predicted))
 
 
-def _causes(paths: Sequence[Path], has_failed: bool) -> Iterator[Line]:
-    """Yield the problems of the paths. ``has_failed``: a real connection has, so no fix needs to advise one."""
+def _causes(paths: Sequence[Path], has_failed: bool, is_settled: bool) -> Iterator[Line]:
+    """Yield the problems of the paths.
+
+    ``has_failed``: a real connection has, so no fix needs to advise one. ``is_settled``: its cause is known, too.
+    """
     causes: dict[Cause, set[str]] = {}
     for node, cause in _problems(paths):
         causes.setdefault(cause, set()).add(node)
     to_test = {cause for _node, cause in _problems(path for path in paths if path.needs_test)}
     for cause, nodes in list(causes.items())[:_MAX_NAMED]:
-        text, fix = _on_nodes(nodes, f"{cause.text} ({cause.code.name})"), cause.fix or cause.code.fix
-        if cause.code == NOT_DIAGNOSED:
-            yield "Missing", f"{text}. {fix}"
+        if is_settled and cause.outcome == Status.UNKNOWN:
+            yield "Note", _on_nodes(nodes, f"{cause.evidence} ({cause.code.name})")
             continue
-        yield "Cause", text
-        if cause.step:
-            yield "Rule", describe_step(cause.step)
         advises_test = cause in to_test or (cause.code == UNCERTAIN and not cause.fix)
-        yield "Fix", "Check what the named rule does" if advises_test and has_failed else fix
+        if advises_test and has_failed:
+            cause = cause._replace(fix="Check what the named rule does")
+        yield from _cause_lines(cause, nodes)
     if len(causes) > _MAX_NAMED:
         yield "Cause", f"{len(causes) - _MAX_NAMED} more on the page"
+
+
+def _cause_lines(cause: Cause, nodes: Collection[str]) -> Iterator[Line]:
+    text, fix = _on_nodes(nodes, f"{cause.text} ({cause.code.name})"), cause.fix or cause.code.fix
+    if cause.code == NOT_DIAGNOSED:
+        yield "Missing", f"{text}. {fix}"
+        return
+    yield "Cause", text
+    if cause.step:
+        yield "Rule", describe_step(cause.step)
+    yield "Fix", fix
 
 
 def _remarks(remarks: Findings) -> Iterator[Line]:

@@ -27,9 +27,10 @@ from ..workloads.api import read_workloads
 from ..workloads.objects import read_marker
 from .addresses import node_at, read_addresses, service_port_at
 from .names import SERVICE_LABEL, Names, Target
-from .pods import is_within, node_with_pod_cidr
+from .pods import is_within, node_with_pod_cidr, running_pods
 
 _MOST_AGENTS = 4
+_MOST_SEARCHES = 4
 _NO_PODS = "Pods could not be read. Allow the verb list for the resource pods"
 
 
@@ -104,7 +105,7 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
             if is_calico:
                 for kind in ("FelixConfiguration", "BGPConfiguration", "ClusterInformation"):
                     reader.if_allowed(kind)
-            (_read_address if names.target.address else _read_name)(reader, names.target)
+            _read_destination(reader, names.target)
             if any((item.get("spec") or {}).get("externalIPs") for item in reader.items):
                 # It tells whether kube-proxy serves them.
                 reader.if_allowed("ConfigMap")
@@ -113,6 +114,7 @@ def read_objects(names: Names, api: Mapping[str, Any]) -> tuple[list[Any], list[
             elif names.address:
                 _read_pod_at(reader, names.address)
             _read_agents(reader, names.node)
+            _read_rivals(reader)
         except Forbidden as error:
             raise ClusterFileError(f"{error}. Allow the verb list for this resource") from None
     # Only Calico's rules name policies.
@@ -131,6 +133,24 @@ def _read_agents(reader: _Reader, source_node: str) -> None:
         for node in list(dict.fromkeys(filter(None, nodes)))[:_MOST_AGENTS]:
             for label in sorted({cni.agent_label for cni in cnis if cni.sign(node, CniSign.NONE)}):
                 reader.select("Pod", label_selector=label, field_selector=f"spec.nodeName={node}")
+
+
+def _read_destination(reader: _Reader, target: Target) -> None:
+    if target.host_name:
+        # One of them is the cluster's DNS.
+        reader.select("Service", "kube-system")
+    elif target.address:
+        _read_address(reader, target)
+    else:
+        _read_name(reader, target)
+
+
+def _read_rivals(reader: _Reader) -> None:
+    """Read other Pods with the addresses of the last ones. For each address, the API server searches all Pods."""
+    pods = [pod for pod in running_pods(reader.items) if pod.addresses and not pod.is_host_network]
+    with suppress(Forbidden, ClusterFileError):
+        for pod in pods[-_MOST_SEARCHES:]:
+            reader.select("Pod", field_selector=f"status.podIP={pod.addresses[0]}")
 
 
 def _read_name(reader: _Reader, target: Target) -> None:

@@ -63,6 +63,8 @@ class Destination(NamedTuple):
     pods: Mapping[str, Pod] = {}
     #: Why there is no address to connect to. The frontend then only has port, protocol and family.
     problem: Cause | None = None
+    #: Real DNS queries have shown the problem.
+    is_tested: bool = False
 
 
 class Lookup(NamedTuple):

@@ -11,6 +11,7 @@ from typing import NamedTuple
 from ....module_utils.diagnosis.cause import NOT_DIAGNOSED, Cause, Status
 from ....module_utils.diagnosis.check import Hop, Sender
 from ....module_utils.diagnosis.clients import NODE_ITSELF, OTHER_NODES, OUTSIDE, PODS, pod_interfaces
+from ....module_utils.diagnosis.coverage import BEHIND_NODE, LARGE_PACKETS
 from ....module_utils.diagnosis.diagnosis import hop_causes
 from ....module_utils.diagnosis.frontends import POD
 from ....module_utils.diagnosis.intent import Intent, endpoint_of
@@ -30,6 +31,7 @@ from .between import Side, causes_between, side_of
 from .crossing import Departure, departure_of
 from .direct import misdirected
 from .paths import Visit
+from .pod_ends import PodStep, step_in_pod
 from .pods import is_in_disabled_pool
 from .question import Question
 from .unchecked import coverage_of
@@ -76,14 +78,37 @@ class Way(NamedTuple):
 
 def ways_through(question: Question, view: NodeView, request: Request) -> list[Way]:
     """Return all ways. Raises ``NetfilterError``."""
-    return _Passage(question, view, request).ways()
+    start = PodStep()
+    if request.source and request.sender is None and question.source.node == view.node_name:
+        start = step_in_pod(question, view, request.source, _packets(question, request, ANY), is_source=True)
+    if start.fails or start.bypasses_node:
+        return [_without_node(view, request, start)]
+    return _Passage(question, view, request._replace(source=start.source or request.source), start).ways()
+
+
+def _packets(question: Question, request: Request, source: Ranges) -> Packets:
+    return Packets(source, network_ranges(request.destination), single(protocol_number(question.frontend.protocol)),
+                   source_port=single(CLIENT_PORT), destination_port=single(request.port), state=NEW)
+
+
+def _without_node(view: NodeView, request: Request, start: PodStep) -> Way:
+    """Return the way of a request that does not get from the source pod to its node."""
+    visit = Visit(view.node_name, target=join_port(request.destination, request.port),
+                  coverage={BEHIND_NODE: False, LARGE_PACKETS: False}, stops_later=start.outlasts_handshake)
+    return Way(visit, _worst(start.causes), [cause for cause in start.causes if cause.outcome == Status.WORKS],
+               next_node="", leaving=request, departure=None, reply=None, bgp_peer="")
+
+
+def _worst(causes: Sequence[Cause]) -> Cause | None:
+    stopping = (cause for cause in causes if cause.outcome != Status.WORKS)
+    return min(stopping, key=lambda cause: cause.outcome != Status.FAILS, default=None)
 
 
 class _Passage:
     """One request on one node. The steps are in the order of the packet: it enters, meets the rules, and leaves."""
 
-    def __init__(self, question: Question, view: NodeView, request: Request) -> None:
-        self._question, self._view, self._request = question, view, request
+    def __init__(self, question: Question, view: NodeView, request: Request, start: PodStep) -> None:
+        self._question, self._view, self._request, self._start = question, view, request, start
         self._sent, self._from_node = self._enter()
         self._exchanges = connect(view.rules, Branch(self._sent), self._from_node, all_steps=True)
         self._has_open_fields = _has_open_fields(self._exchanges)
@@ -93,7 +118,19 @@ class _Passage:
         """Return one way for each branch of the rules."""
         judged = [(hop, misdirected(hop) or judge(hop.exchange, hop.intent)) for hop in map(self._hop, self._exchanges)]
         working = {_target(hop) for hop, verdict in judged if not verdict}
-        return [self._leave(hop, self._causes(hop, verdict, working)) for hop, verdict in judged]
+        return [self._with_pods(hop, self._causes(hop, verdict, working)) for hop, verdict in judged]
+
+    def _with_pods(self, hop: Hop, causes: Sequence[Cause]) -> Way:
+        """Return a way with the steps in the pods of this node. A pod's rules come before its listener."""
+        packets, start, end = hop.exchange.request.branch.packets, self._start, PodStep()
+        is_for_pod = hop.exchange.works and not hop.next_node and not hop.exchange.request.is_local
+        if is_for_pod and only(packets.source) is not None:
+            end = step_in_pod(self._question, self._view, address_in(self._view, packets.destination),
+                              packets._replace(source_port=single(CLIENT_PORT), state=NEW), is_source=False)
+        way = self._leave(hop, [*start.causes, *end.causes, *causes])
+        return way._replace(visit=way.visit._replace(
+            coverage={**way.visit.coverage, **dict.fromkeys([*start.unchecked, *end.unchecked], False)},
+            stops_later=way.visit.stops_later or start.outlasts_handshake or end.outlasts_handshake))
 
     def _enter(self) -> tuple[Packets, bool]:
         """Return the request as it enters the node, and whether a process of the node sends it."""
@@ -103,10 +140,8 @@ class _Passage:
         if request.sender and intersect(source, subtract(view.node_addresses, view.rules.local)):
             interface = view.network.link_from_node(source)
         elif request.source and not request.sender and self._question.source.node == view.node_name:
-            interface = pod_interfaces(view, source)
-        return with_interfaces(view.rules, Packets(
-            source, destination, protocol=single(protocol_number(self._question.frontend.protocol)),
-            source_port=single(CLIENT_PORT), destination_port=single(request.port), in_interface=interface, state=NEW))
+            interface = pod_interfaces(view, network_ranges(self._question.address))
+        return with_interfaces(view.rules, _packets(self._question, request, source)._replace(in_interface=interface))
 
     def _client_kind(self) -> str:
         request, frontend, source_node = self._request, self._question.frontend, self._question.source.node
@@ -133,8 +168,9 @@ class _Passage:
         # The node of a pod translates its floating IP.
         if not owner and typical and (endpoint or not (question.frontend.service or branch.original)):
             owner = question.node_of(typical)
+        is_of_source = self._request.source == (self._start.source or question.address)
         return Hop(intent, exchange, sent=self._sent, sender=self._request.sender, source_pod=question.source.pod,
-                   source_node=question.source.node if self._request.source == question.address else "",
+                   source_node=question.source.node if is_of_source else "",
                    destination_node=owner, next_node=self._next_node(exchange, owner),
                    destination_pod=question.destination.pods.get(address) if endpoint else None)
 
@@ -177,8 +213,7 @@ class _Passage:
         if any(cause.code == NO_PEER_ROUTE for cause in stopping):
             routes = hop.peer_routes()
             bgp_peer = next((to_peer.peer for to_peer, _in_reply in routes if to_peer.awaits_bgp), "")
-        worst = min(stopping, key=lambda cause: cause.outcome != Status.FAILS, default=None)
-        return Way(_visit(hop, self._has_open_fields), cause=worst, bgp_peer=bgp_peer,
+        return Way(_visit(hop, self._has_open_fields), cause=_worst(causes), bgp_peer=bgp_peer,
                    remarks=[cause for cause in causes if cause.outcome == Status.WORKS],
                    next_node=hop.next_node, leaving=_leaving(hop), departure=departure, reply=reply)
 

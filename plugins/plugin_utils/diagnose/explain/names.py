@@ -17,6 +17,8 @@ SERVICE_LABEL = "kubernetes.io/service-name"
 #: The kinds of objects by the prefix that selects them.
 _KINDS = {"service": "Service", "svc": "Service", "pod": "Pod"}
 _NUMBERED_PORT = re.compile(r"([0-9]{1,5})(?:/(tcp|udp|sctp))?")
+#: The last label has a letter, so that a mistyped address is no name.
+_HOST_NAME = re.compile(r"(?=.{,254}$)(?:[a-z0-9_-]{1,63}\.)*(?=[0-9_-]*[a-z])[a-z0-9_-]{1,63}\.?")
 _ADDRESS_AND_PORT = re.compile(r"(?:\[(.*)\]|([0-9.]+)):([^:]*)")
 
 
@@ -32,6 +34,8 @@ class Target(NamedTuple):
     namespace: str = ""
     name: str = ""
     address: str = ""
+    #: A name in DNS, which the source has to resolve.
+    host_name: str = ""
 
     @property
     def numbered_port(self) -> tuple[int, str] | None:
@@ -83,12 +87,19 @@ def _parse_target(option: str, text: str) -> Target:
         if not identifies_host(address):
             raise target.error(f"{address} does not identify a host. For a node, give its address in the cluster")
         return target
+    return _parse_name(option, text)
+
+
+def _parse_name(option: str, text: str) -> Target:
     name, _colon, port = text.partition(":")
+    host = Target(option, port.lower(), host_name=name.lower())
+    if host.numbered_port and _HOST_NAME.fullmatch(host.host_name):
+        return host
     parts = name.split("/")
     kind = _KINDS[parts.pop(0)] if len(parts) == 3 and parts[0] in _KINDS else ""
     if len(parts) != 2 or not all(map(is_name, parts)) or canonical(parts[0]):
-        raise ValueError(f"{option}: {short_repr(text)} is not NAMESPACE/NAME, NAMESPACE/NAME:PORT, ADDRESS:PORT or "
-                         f"[IPV6-ADDRESS]:PORT. Example: -e {option}=default/web")
+        raise ValueError(f"{option}: {short_repr(text)} is not NAMESPACE/NAME, NAMESPACE/NAME:PORT, ADDRESS:PORT, "
+                         f"[IPV6-ADDRESS]:PORT or DNS-NAME:PORT. Example: -e {option}=default/web")
     return Target(option, port.lower(), kind, parts[0], parts[1])
 
 

@@ -57,7 +57,9 @@ def proxy_params(options: Mapping[str, Any]) -> ProxyParams:
 def state_request(question: Question) -> AuditRequest:
     """Return the request that reads a node for a question."""
     port = question.frontend.service.health_check_node_port if question.frontend.service else 0
-    return STATE_REQUEST._replace(health_ports=[port] if port and not question.source.node else ())
+    addresses, uids = [question.address, *(endpoint.ip for endpoint in question.endpoints.values())], question.uids
+    return STATE_REQUEST._replace(health_ports=[port] if port and not question.source.node else (),
+                                  pods={address: uids.get(address, "") for address in addresses if address})
 
 
 def open_node(question: Question, node: str, state: NodeState, given: ProxyParams) -> OpenedNode:

@@ -41,7 +41,7 @@ class Visit(NamedTuple):
     reply_steps: Sequence[Step] = ()
     #: Whether each subject was checked. See ``diagnosis/coverage.py``.
     coverage: Mapping[str, bool] = {}
-    #: The node passes request and reply, and stops the packets after them. A handshake does not show that.
+    #: A handshake does not show the problem, as when the node stops only the packets after request and reply.
     stops_later: bool = False
 
 

@@ -13,7 +13,7 @@ from ....module_utils.finding import BROKEN, Code, Finding
 from ....module_utils.messages import first_names
 from ....module_utils.probes.model import LOST, AttemptOutcome
 from ..connect.findings import MEASURED_MTU
-from ..connect.judge import judge_connection
+from ..connect.judge import cause_text, fix_of, judge_connection, loss_text, refutes_mtu
 from ..connect.measurement import Result
 from .paths import Path
 from .probes import Probes
@@ -132,11 +132,21 @@ class Proof:
 
     def findings(self) -> dict[Finding, set[str]]:
         """Return the failures that only packets have shown, each with the node of its endpoint."""
-        texts = [(ENDPOINT_FAILS, endpoint, f"a real connection to {endpoint.name} fails: {endpoint.attempt.detail}")
-                 for endpoint in self.failing]
-        texts += [(MEASURED_MTU, endpoint, endpoint.vanished) for endpoint in self._tried if endpoint.is_hit]
-        return {code.finding(text, [self._question.destination.name]): {endpoint.node or self._question.source.node}
-                for code, endpoint, text in texts}
+        findings = [(ENDPOINT_FAILS.finding(f"a real connection to {endpoint.name} fails: {endpoint.attempt.detail}"),
+                     endpoint.node) for endpoint in self.failing]
+        findings += [self._of_large_packets(endpoint) for endpoint in self._tried if endpoint.is_hit]
+        return {finding.about([self._question.destination.name]): {node or self._question.source.node}
+                for finding, node in findings}
+
+    def _of_large_packets(self, endpoint: _TriedEndpoint) -> tuple[Finding, str]:
+        source, address = endpoint.attempt.connection[:2]
+        loss = self.watched.large.get((source, address)) or self.watched.large.get((address, source))
+        if loss is None:
+            return MEASURED_MTU.finding(endpoint.vanished), endpoint.node
+        text = f"{endpoint.vanished}. With the full size, {loss_text(loss)}"
+        if refutes_mtu(loss):
+            return MEASURED_MTU.finding(f"{text}. There, {cause_text(loss)}")._replace(fix=fix_of(loss)), loss.node
+        return MEASURED_MTU.finding(text), endpoint.node
 
     def causes(self) -> Iterator[tuple[str, str]]:
         """Yield labels and texts for the findings, and for large packets that vanish without harm."""
@@ -186,7 +196,7 @@ class Proof:
         if expected != self.has_failed:
             return "That agrees."
         if expected:
-            return "The cause is not in the rules of the nodes."
+            return "The prediction has missed the cause."
         return ("That disagrees: the state has changed, or something else has answered, such as a sidecar, an eBPF "
                 "program or a pod that is not an endpoint.")
 
@@ -210,7 +220,8 @@ class Proof:
         if any(endpoint.forward.large is Result.UNTESTED for endpoint in sizes):
             return "Full-sized packets were not tested, because echo requests get no reply."
         way = "in both directions" if all(endpoint.has_way_back for endpoint in sizes) else "from the source"
-        return f"Packets of {min(sizes.values())} bytes pass {way}."
+        tested = first_names([endpoint.name for endpoint in sizes], _MAX_NAMED)
+        return f"Packets of {min(sizes.values())} bytes pass {way} for {tested}."
 
 
 def _by_endpoint(question: Question, paths: Sequence[Path]) -> dict[str, list[Path]]:

@@ -30,14 +30,16 @@ from ....module_utils.probes.model import (
     Trial,
 )
 from ..connect.addresses import OwnAddresses, enabled_pools, is_forbidden
-from ..connect.pursuit import Pursuit
+from ..connect.pursuit import COPIES, Pursuit
 from ..connect.targets import SENSITIVE_PORTS
 from .paths import Path
 from .question import Question
 
 MOST_ENDPOINTS = 20
-#: The tagged connections to a single endpoint, and at most to a frontend with many.
-_COPIES, _MOST_TO_FRONTEND = 2, 80
+#: The tagged connections to a single endpoint that works, and at most to a frontend with many.
+_FEW_COPIES, _MOST_TO_FRONTEND = 2, 80
+#: For so many endpoints, full-sized packets that have vanished are followed.
+_MOST_LARGE = 3
 #: Runs a request on the node that is being read. Returns the response, or why there is none.
 Send = Callable[[ProbeRequest], ProbeResponse | str]
 
@@ -115,22 +117,45 @@ class Probes:
             connections = [Connection(question.address, frontend.address, frontend.port,
                                       protocol_for(frontend.protocol, frontend.port))]
         watched = list(dict.fromkeys(filter(None, nodes)))[:most_nodes if connections else 0]
-        self.pursuit = Pursuit([(node, connection) for connection in connections], watched, owners, addresses)
+        large = self._large(question)[:_MOST_LARGE] * COPIES
+        self.pursuit = Pursuit([*((node, connection) for connection in connections), *large], watched, owners,
+                               addresses)
+        self.pursuit.expects_loss = bool(self.client_seconds or large) or self._has_failed
+        self.pursuit.uids = question.uids
         self.pursuit.client_seconds = self.client_seconds
         self.pursuit.client_ports = sorted(set(map(_port_of, question.endpoints.values())))
         return self.pursuit
+
+    @property
+    def _has_failed(self) -> bool:
+        """Whether a connection has got no answer."""
+        return any(attempt.outcome in (*LOST, AttemptOutcome.IGNORED)
+                   for attempt in (self.frontend, *self.attempts.values()) if attempt)
+
+    def _large(self, question: Question) -> list[tuple[str, Connection]]:
+        """Return the echo requests that have vanished, each with the node that sends it."""
+        echoes = []
+        for target, attempt in self.attempts.items():
+            echo = attempt.connection.echo
+            if _vanished(self.forward, target):
+                echoes.append((question.source.node, echo._replace(size=self.forward[target][-1].mtu)))
+            elif _vanished(self.back, target) and echo.source:
+                echoes.append((question.node_of(question.endpoints[target]),
+                               Connection(echo.address, echo.source, 0, ECHO, self.back[target][-1].mtu)))
+        return echoes
 
     def _followed(self, choices: int) -> list[Connection]:
         """Return the connections that are opened again with a tag. Nothing gets one that has not got one before."""
         if self.frontend is None:
             return []
+        copies = COPIES if self._has_failed else _FEW_COPIES
         # With so many, the chance to miss one of the endpoints is below 1 %.
-        count = min(math.ceil(choices * (math.log(choices) + 5)), _MOST_TO_FRONTEND) if choices > 1 else _COPIES
+        count = min(math.ceil(choices * (math.log(choices) + 5)), _MOST_TO_FRONTEND) if choices > 1 else copies
         if any(attempt.connection.port in SENSITIVE_PORTS for attempt in (self.frontend, *self.attempts.values())):
-            count = _COPIES
+            count = copies = _FEW_COPIES
         failed = [attempt.connection for attempt in self.attempts.values()
                   if attempt.outcome in (*LOST, AttemptOutcome.REFUSED) and attempt != self.frontend]
-        return [*[self.frontend.connection] * count, *failed * _COPIES]
+        return [*[self.frontend.connection] * count, *(connection for connection in failed for _copy in range(copies))]
 
     def _from_source(self, question: Question, send: Send) -> None:
         frontend, own = question.frontend, _own_addresses(question)
@@ -148,7 +173,7 @@ class Probes:
         connection = Connection(question.address, frontend.address, frontend.port, protocol)
         if not self.problem and all(trial.connections != [connection] for trial in trials):
             trials.append(Trial([connection]))
-        response = send(ProbeRequest(trials, seconds=self.seconds)) if trials else self.problem
+        response = send(ProbeRequest(trials, seconds=self.seconds, uids=question.uids)) if trials else self.problem
         if isinstance(response, str):
             self.problem = response
             return

@@ -25,6 +25,7 @@ from ...common.report.results import results_folder
 from .client import client_lines
 from .follow import Follower
 from .probes import Probes
+from .resolving import NameLookup
 
 
 @dataclass
@@ -37,6 +38,8 @@ class Progress:
     probes: Probes | None
     max_nodes: int
     dest: str | None
+    #: Set until the source's node has resolved the destination.
+    lookup: NameLookup | None = None
     #: By node: its packed response, or why it could not be read. A path can return to a node.
     responses: dict[str, str | Cause] = field(default_factory=dict)
     #: The current round of watching: the requests that are left, and the responses, both by node.
@@ -59,6 +62,8 @@ class Progress:
 
     def advance(self, host_of: Callable[[str], str], params_of: Callable[[str], ProxyParams]) -> dict[str, str]:
         """Follow the connection as far as the states of nodes are there. Return the hosts to read next, by node."""
+        if self.lookup:
+            return {self.lookup.node: host_of(self.lookup.node)}
         unread: dict[str, str] = {}
         while node := next((node for node in self.follower.waiting if node not in unread), ""):
             if self.saves or node in self.responses:

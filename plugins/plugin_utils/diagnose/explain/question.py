@@ -10,10 +10,14 @@ from typing import Any, NamedTuple
 
 from ....module_utils.cluster.kept_fields import MARKER_KIND
 from ....module_utils.cluster.reduce import is_proxy_config
+from ....module_utils.cluster.workloads import Pod
+from ....module_utils.diagnosis.frontends import OUTSIDE_HOST
 from ....module_utils.diagnosis.networks.all_cnis import pool_networks
+from ....module_utils.diagnosis.pod_network.evidence import open_cause
 from ....module_utils.kube_proxy.objects.cluster import Cluster, Node
 from ....module_utils.kube_proxy.objects.endpoint_slices import Endpoint
 from ....module_utils.messages import short_repr
+from ....module_utils.netfilter.model import IPV4
 from ...common.cluster.reduce import reduce_objects
 from .addresses import node_at, to_address, to_pod
 from .destination import AskedFrontend, Destination, Lookup, read_newest
@@ -42,6 +46,18 @@ class Question(NamedTuple):
     #: See ``NodeView.objects``. The ConfigMap of kube-proxy is there, too.
     objects: Sequence[Any] = ()
     workloads: AskedWorkloads = AskedWorkloads()
+
+    def pod_with(self, address: str) -> Pod | None:
+        """Return the running Pod that the question means by an address."""
+        named = self.source.pod if address in self.source.addresses else self.destination.pods.get(address)
+        holders = self.workloads.holders.get(address, ())
+        return next((pod for pod in holders if not named or pod.title == named.title), None)
+
+    @property
+    def uids(self) -> dict[str, str]:
+        """Those of the Pods at both ends, by address. In a sandbox such as gVisor, the node sees no program."""
+        pods = {address: self.pod_with(address) for address in self.workloads.holders}
+        return {address: pod.uid for address, pod in pods.items() if pod and not pod.runtime_class}
 
     @property
     def frontend(self) -> AskedFrontend:
@@ -101,6 +117,8 @@ def look_up(names: Names, items: Sequence[Any], frontend: str = "", via: str = "
 
 def _find_destination(lookup: Lookup) -> Destination:
     target = lookup.target
+    if target.host_name:
+        return _unresolved(lookup)
     if target.address:
         return to_address(lookup)
     if target.kind != "Pod" and (service := service_named(target.namespace, target.name, lookup.items)):
@@ -113,6 +131,16 @@ def _find_destination(lookup: Lookup) -> Destination:
     raise target.error(". ".join([
         missing if target.kind else f"{missing}, and no pod of this name", *lookup.notes,
         "Check the name, or give ADDRESS:PORT. To find a pod by its name, a cluster file must contain the Pod"]))
+
+
+def _unresolved(lookup: Lookup) -> Destination:
+    """Return a name as a destination without an address. ``resolving.py`` replaces it."""
+    target, source = lookup.target, lookup.source
+    if not source.node or not target.numbered_port:
+        raise target.error(f"{target.host_name} can be resolved only for a source in the cluster. Give ADDRESS:PORT")
+    nowhere = AskedFrontend(OUTSIDE_HOST, "0.0.0.0" if source.can_use(IPV4) else "::", *target.numbered_port, "")
+    title = f"{target.host_name}:{target.port}"
+    return Destination(title, title, [nowhere], (), problem=open_cause("the name was not resolved"))
 
 
 def _check_options(lookup: Lookup, destination: Destination) -> None:

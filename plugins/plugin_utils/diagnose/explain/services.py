@@ -40,8 +40,8 @@ def to_service(lookup: Lookup, service: ProxyObject, asked: ServicePort | None =
     if spec.get("type") == "ExternalName":
         raise lookup.target.error(
             f"{service.namespace}/{service.name} is a Service of the type ExternalName. It is only an alias in DNS for "
-            f"{short_repr(spec.get('externalName'))}, and nodes have no rules for it. Look up that name, and give its "
-            "ADDRESS:PORT")
+            f"{short_repr(spec.get('externalName'))}, and nodes have no rules for it. Give that name as "
+            "DNS-NAME:PORT, or its ADDRESS:PORT")
     slices = [item.raw for item in objects_of("EndpointSlice", lookup.items)
               if (item.namespace, item.labels.get(SERVICE_LABEL)) == (service.namespace, service.name)]
     knows_endpoints = "EndpointSlice" in kinds_read(lookup.items)

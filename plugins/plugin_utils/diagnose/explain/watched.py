@@ -7,13 +7,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from ....module_utils.diagnosis.cause import NOT_DIAGNOSED
+from ....module_utils.diagnosis.cause import NOT_DIAGNOSED, Status
 from ....module_utils.diagnosis.judge import DIVERTED, OLD_RULES, UNMASQUERADED
 from ....module_utils.diagnosis.proxy_rules import OTHER_PROXY
 from ....module_utils.finding import BROKEN, Code, Finding
-from ....module_utils.probes.model import AttemptOutcome
+from ....module_utils.probes.counter_names import BEYOND_MODEL
+from ....module_utils.probes.model import AttemptOutcome, LossCause
 from ....module_utils.reconcile.drift import NOT_DELIVERED, NOT_MASQUERADED
-from ..connect.judge import SUSPECTS, judge_connection, loss_text
+from ..connect.judge import cause_text, fix_of, judge_connection, loss_text
 from ..connect.measurement import Result
 from ..connect.observed import Loss, ObservedPath, Place, step_lines
 from .paths import Path
@@ -32,7 +33,11 @@ class Watched:
 
     def __init__(self, question: Question, predicted: Sequence[Path], observed: Sequence[ObservedPath]) -> None:
         self._predicted, frontend = predicted, question.frontend
-        proving = [path for path in observed if path.attempt.outcome != AttemptOutcome.INTERCEPTED]
+        proving = [path for path in observed
+                   if path.attempt.outcome != AttemptOutcome.INTERCEPTED and not path.attempt.connection.size]
+        #: Where full-sized packets are lost, by their source and destination.
+        self.large = {path.attempt.connection[:2]: path.loss for path in observed
+                      if path.attempt.connection.size and path.loss}
         #: Those to the frontend. The others went to single endpoints that had failed.
         self.paths = [path for path in proving if (path.attempt.connection.address, path.attempt.connection.port) == (
             frontend.address, frontend.port)]
@@ -41,10 +46,7 @@ class Watched:
                          if judge_connection(path.attempt, needs_listener=True).result in (Result.WORKS, Result.ERRORS)]
         #: The endpoints that have answered through the frontend.
         self.reached = sorted({path.target for path in self.answered})
-        self.by_loss: dict[Loss, ObservedPath] = {}
-        for path in self.failed or [path for path in proving if path.target not in self.reached]:
-            if path.loss and all(path.loss.text != loss.text for loss in self.by_loss):
-                self.by_loss[path.loss] = path
+        self.by_loss = _by_loss(self.failed or [path for path in proving if path.target not in self.reached], proving)
 
     @property
     def distinct(self) -> list[ObservedPath]:
@@ -56,10 +58,15 @@ class Watched:
         """Whether no node has seen the client outside."""
         return any(loss.place == Place.UNSEEN for loss in self.by_loss)
 
-    def is_explained(self, loss: Loss, path: ObservedPath) -> bool:
+    @property
+    def has_all_causes(self) -> bool:
+        """Whether connections were lost, and the cause of each loss is certain."""
+        return bool(self.by_loss) and all(loss.certain_cause for loss in self.by_loss)
+
+    def _is_predicted(self, loss: Loss, path: ObservedPath) -> bool:
         """Return whether the model has a cause at the place of a loss, or has predicted a wrong turn before it."""
         for node, cause in filter(None, (predicted.problem for predicted in self._predicted)):
-            if cause.code in (NOT_DIAGNOSED, OTHER_PROXY):
+            if cause.code in (NOT_DIAGNOSED, OTHER_PROXY) or (loss.certain_cause and cause.outcome != Status.FAILS):
                 continue
             if node in loss.nodes or loss.place == Place.UNSEEN:
                 return True
@@ -69,8 +76,11 @@ class Watched:
 
     def findings(self, subject: str) -> dict[Finding, set[str]]:
         """Return a finding for each place, with its nodes."""
-        return {PACKET_LOST.finding(loss_text(loss), [subject])._replace(fix=f"Check {SUSPECTS[loss.place]}"):
-                set(filter(None, loss.nodes)) for loss in self.by_loss}
+        findings = {}
+        for loss in self.by_loss:
+            text = f"{loss_text(loss)}. On {loss.node}, {cause_text(loss)}" if loss.cause else loss_text(loss)
+            findings[PACKET_LOST.finding(text, [subject])._replace(fix=fix_of(loss))] = set(filter(None, loss.nodes))
+        return findings
 
     def lines(self) -> Iterator[tuple[str, str]]:
         """Yield the steps and the place of each loss. Without a loss, yield the steps of one connection."""
@@ -80,7 +90,31 @@ class Watched:
             if path.loss is None:
                 continue
             yield "Lost", f"{loss_text(path.loss)} ({PACKET_LOST.name})"
-            if not self.is_explained(path.loss, path):
-                yield "Check", f"No rule, route or entry that is known explains this. Check {SUSPECTS[path.loss.place]}"
+            yield from self._cause(path.loss, path)
         if len(self.by_loss) > _MOST_PLACES:
             yield "Lost", f"at {len(self.by_loss) - _MOST_PLACES} more places, which the page shows"
+
+    def _cause(self, loss: Loss, path: ObservedPath) -> Iterator[tuple[str, str]]:
+        """Yield what the place of a loss adds to the model, which also knows the objects behind a rule."""
+        cause, is_predicted = loss.certain_cause, self._is_predicted(loss, path)
+        # A predicted rule or route raises counters, too.
+        if cause and (not is_predicted or cause.counter in BEYOND_MODEL):
+            yield "Cause", f"{loss.node}: {cause_text(loss)} ({cause.code or PACKET_LOST.name})"
+            yield "Fix", cause.fix
+        elif loss.cause and not is_predicted:
+            yield "Check", f"On {loss.node}, {cause_text(loss)}. {fix_of(loss)}"
+        elif not is_predicted:
+            yield "Check", f"No rule, route or entry that is known explains this. {fix_of(loss)}"
+
+
+def _by_loss(paths: Sequence[ObservedPath], all_paths: Sequence[ObservedPath]) -> dict[Loss, ObservedPath]:
+    """Return one path for each place and cause. A connection to the endpoint's own address can supply the cause."""
+    causes = {(path.loss.text, path.target): path.loss.cause for path in all_paths
+              if path.loss and path.loss.certain_cause}
+    distinct: dict[tuple[str, LossCause | None], tuple[Loss, ObservedPath]] = {}
+    for path in paths:
+        if path.loss:
+            loss = path.loss._replace(
+                cause=path.loss.certain_cause or causes.get((path.loss.text, path.target), path.loss.cause))
+            distinct.setdefault((loss.text, loss.cause), (loss, path._replace(loss=loss)))
+    return dict(distinct.values())

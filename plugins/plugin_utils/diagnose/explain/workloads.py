@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any, NamedTuple
 
-from ....module_utils.cluster.workloads import POD, Workloads
+from ....module_utils.cluster.workloads import POD, Pod, Workloads
 from ....module_utils.diagnosis.cause import Cause
 from ....module_utils.diagnosis.intent import usable_endpoints
 from ..workloads.objects import ClusterWorkloads
@@ -24,6 +24,8 @@ class AskedWorkloads(NamedTuple):
     by_node: Mapping[str, Workloads] = {}
     #: Why the Service has no endpoint; None if it has one, or if the reason is unknown.
     no_endpoints: Cause | None = None
+    #: The running Pods that have the address of the source or of an endpoint, by that address.
+    holders: Mapping[str, Sequence[Pod]] = {}
 
 
 def asked_workloads(items: Sequence[Any], source: Source, destination: Destination, notes: list[str]) -> AskedWorkloads:
@@ -35,9 +37,19 @@ def asked_workloads(items: Sequence[Any], source: Source, destination: Destinati
     namespaces = workloads.all.namespaces
     asked = AskedWorkloads(
         {node: workloads.of_node(node)._replace(namespaces=namespaces) for node in nodes if workloads.all.kinds},
-        _no_endpoints(workloads, destination, items))
+        _no_endpoints(workloads, destination, items), _holders(workloads.all.pods, source, destination))
     notes += workloads.notes
     return asked
+
+
+def _holders(pods: Sequence[Pod], source: Source, destination: Destination) -> dict[str, list[Pod]]:
+    addresses = {*source.addresses, *(endpoint.ip for endpoint in destination.endpoints or ())}
+    holders: dict[str, list[Pod]] = {}
+    for pod in pods:
+        if pod.phase == "Running" and not pod.is_host_network and not pod.is_terminating:
+            for address in addresses.intersection(pod.addresses):
+                holders.setdefault(address, []).append(pod)
+    return holders
 
 
 def _no_endpoints(workloads: ClusterWorkloads, destination: Destination, items: Sequence[Any]) -> Cause | None:

@@ -1,0 +1,229 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Traces a connection inside the pods at its two ends: through their own routes and rules."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from contextlib import suppress
+from typing import NamedTuple
+
+from ....module_utils.diagnosis.all_rules import read_all_rules
+from ....module_utils.diagnosis.cause import UNCERTAIN, Cause, Status
+from ....module_utils.diagnosis.checks.address_conflicts import ADDRESS_CONFLICT
+from ....module_utils.diagnosis.checks.listeners import NOT_LISTENING
+from ....module_utils.diagnosis.checks.pod_routes import POD_ROUTE
+from ....module_utils.diagnosis.drops import NO_ROUTE
+from ....module_utils.diagnosis.frontends import OUTSIDE_HOST
+from ....module_utils.diagnosis.judge import judge
+from ....module_utils.diagnosis.pod_network.next_hops import silent_neighbour
+from ....module_utils.diagnosis.view import NodeView
+from ....module_utils.messages import first_names
+from ....module_utils.netfilter.errors import NetfilterError
+from ....module_utils.node_state.inside_pods import INSIDE_PODS, InsidePod
+from ....module_utils.node_state.parts.listeners import NODE_LISTENERS, POD_SOCKETS
+from ....module_utils.node_state.parts.neighbours import NEIGHBOURS
+from ....module_utils.node_state.parts.network import NETWORK
+from ....module_utils.probes.retrace import describe_route
+from ....module_utils.trace.evaluate.connection import Exchange, connect, sender, with_interfaces
+from ....module_utils.trace.evaluate.path import End
+from ....module_utils.trace.model.packets import Branch, Packets
+from ....module_utils.trace.model.ranges import ANY, contains, interface_names, only, single
+from ....module_utils.trace.model.rules import UNKNOWN
+from ....module_utils.trace.model.values import address_number
+from .question import Question
+
+#: Links of a pod that put its packets on a network without the node. Hardware has no kind.
+_OWN_UPLINKS = ("", "macvlan", "ipvlan", "vlan", "bond")
+#: A rule that also takes the connections to this port is that of a proxy for all ports.
+_UNUSED_PORT = 4
+_NEW_POD = "Delete the pod, so that it gets a new sandbox and address"
+
+
+class PodStep(NamedTuple):
+    """What happens in a pod."""
+
+    causes: Sequence[Cause] = ()
+    #: See ``diagnosis/coverage.py``.
+    unchecked: Sequence[str] = ()
+    #: A handshake does not refute the causes.
+    outlasts_handshake: bool = False
+    #: For the source: the address that its kernel chooses, and whether the request leaves without the node.
+    source: str = ""
+    bypasses_node: bool = False
+
+    @property
+    def fails(self) -> bool:
+        """Whether the connection ends here."""
+        return any(cause.outcome == Status.FAILS for cause in self.causes)
+
+
+def step_in_pod(question: Question, view: NodeView, address: str, request: Packets, is_source: bool) -> PodStep:
+    """Return what the pod with an address does with a request and its reply; nothing if it was not read."""
+    inside, pod = view.state.read(INSIDE_PODS).get(address), question.pod_with(address)
+    title, step = f"the pod {pod.title if pod else address}", PodStep()
+    if inside and not (pod and pod.runtime_class):
+        step = PodStep(unchecked=[f"the rules and routes in {title}"])
+        with suppress(NetfilterError):
+            tracer = _PodTracer(question, view, address, inside, title)
+            if tracer.is_plain:
+                step = tracer.send(request) if is_source else tracer.receive(request)
+    conflict = (_lost_address(question, address, inside, is_needed=step.fails or not is_source)
+                or _shared(question, address, inside))
+    return step._replace(causes=[conflict, *step.causes], outlasts_handshake=True) if conflict else step
+
+
+def _lost_address(question: Question, address: str, inside: InsidePod | None, is_needed: bool) -> Cause | None:
+    """Return a cause if the programs of a Pod do not run where its address is."""
+    pod = question.pod_with(address)
+    if not inside or not pod or pod.runtime_class:
+        return None
+    namespace = inside.namespace
+    if namespace.is_abandoned:
+        return Cause(ADDRESS_CONFLICT, f"the address {address} of the pod {pod.title} is in a sandbox without any "
+                     "process. The pod's programs have ended, or run in another sandbox", fix=_NEW_POD)
+    if not namespace.has_address:
+        rest = ", which another sandbox has" if namespace.rivals else ""
+        return Cause(ADDRESS_CONFLICT, f"the programs of the pod {pod.title} run in a sandbox without its address "
+                     f"{address}{rest}", fix=_NEW_POD, outcome=Status.FAILS if is_needed else Status.UNKNOWN)
+    if namespace.uid and pod.uid not in ("", namespace.uid):
+        return Cause(ADDRESS_CONFLICT, f"the address {address} of the pod {pod.title} belongs to the pod with the UID "
+                     f"{namespace.uid}", outcome=Status.UNKNOWN, fix="Ask again with current objects of the cluster")
+    return None
+
+
+def _shared(question: Question, address: str, inside: InsidePod | None) -> Cause | None:
+    """Return a cause if several pods have an address. Any of them can get the next packet."""
+    titles = sorted({pod.title for pod in question.workloads.holders.get(address, ())})
+    if len(titles) > 1:
+        holders = f"the pods {first_names(titles)}"
+    elif inside and inside.namespace.rivals:
+        holders = f"{inside.namespace.rivals + 1} sandboxes on the node"
+    else:
+        return None
+    return Cause(ADDRESS_CONFLICT, f"{holders} have the same address {address}", outcome=Status.UNKNOWN,
+                 fix="Delete one of them, and check the address management (IPAM) of the CNI")
+
+
+class _PodTracer:
+    """The namespace of one pod. All methods raise ``NetfilterError``."""
+
+    def __init__(self, question: Question, view: NodeView, address: str, inside: InsidePod, title: str) -> None:
+        self._question, self._view, self._address, self._inside, self._title = question, view, address, inside, title
+        self._rules, unread = read_all_rules(inside.state, view.family)
+        self._links = inside.state.read(NETWORK).links
+        #: The link that has the pod's address; empty if none has.
+        self._link = next((name for name, own in inside.state.link_addresses().items() if address in own), "")
+        #: False if a virtual machine or a program on a link can take the packets.
+        self.is_plain = not unread and not any(link.kind == "bridge" or link.others for link in self._links.values())
+
+    def send(self, request: Packets) -> PodStep:
+        """Return how a request leaves the pod, from a socket that has not chosen an address."""
+        exchanges = self._trace(request._replace(source=sender(self._rules, request.destination) or single(0),
+                                                 in_interface=ANY), from_pod=True)
+        step = self._judged(exchanges)
+        leaving = [exchange.request for exchange in exchanges if exchange.works and not exchange.request.is_local]
+        if any(exchange.request.branch.original for exchange in exchanges if exchange.works):
+            return step._replace(unchecked=[f"the proxy or NAT in {self._title}"])
+        if step.causes or not leaving:
+            return step
+        return self._departure(leaving[-1], step)
+
+    def receive(self, request: Packets) -> PodStep:
+        """Return whether a request reaches a program in the pod, and the reply leaves."""
+        request = request._replace(in_interface=interface_names(self._link) if self._link else ANY)
+        exchanges = self._trace(request)
+        step = self._judged(exchanges)
+        if step.causes:
+            return step
+        if self._is_intercepted(exchanges) and not self._has_listener(request.destination_port[0]):
+            return self._behind_proxy(request)
+        replies = [exchange.later[0] for exchange in exchanges if exchange.works and exchange.later]
+        return step._replace(causes=list(filter(None, map(self._doubtful_next_hop, replies[-1:]))))
+
+    def _trace(self, packets: Packets, from_pod: bool = False) -> list[Exchange]:
+        packets = packets._replace(out_interface=ANY)
+        return connect(self._rules, Branch(packets if from_pod else with_interfaces(self._rules, packets)[0]), from_pod)
+
+    def _judged(self, exchanges: Sequence[Exchange]) -> PodStep:
+        causes = list(filter(None, map(judge, exchanges)))
+        failures = [cause for cause in causes if cause.outcome == Status.FAILS]
+        if not failures:
+            return PodStep(unchecked=[f"the rules and routes in {self._title}"] if causes else [])
+        cause = failures[0]._replace(text=f"in {self._title}, {failures[0].text}")
+        if cause.code == NO_ROUTE:
+            cause = cause._replace(fix="Correct the routes in the pod, or the CNI plugin or container that sets them")
+        if len(failures) < len(exchanges):
+            cause = cause._replace(code=UNCERTAIN, outcome=Status.UNKNOWN, fix="",
+                                   text=f"in {self._title}, some {failures[0].text}")
+            # The rule can hit other users or ports than those of a test.
+            return PodStep([cause], outlasts_handshake=cause.step is not None)
+        return PodStep([cause], outlasts_handshake=all(len(exchange.later) > 1 for exchange in exchanges))
+
+    def _departure(self, end: End, step: PodStep) -> PodStep:
+        route, source = end.branch.route, self._rules.address_text(end.branch.packets.source[0])
+        if route is None or not self._link or self._link in route.interfaces:
+            return step._replace(source=source,
+                                 causes=list(filter(None, [self._doubtful_next_hop(end), self._other_dns()])))
+        link = route.interfaces[0]
+        text = f"{self._title} sends from {source} by {describe_route(route)}, not through its first interface"
+        cause = Cause(POD_ROUTE, text, outcome=Status.UNKNOWN,
+                      fix=f"If this destination is not behind {link}, give the pod a route to it on {self._link}")
+        if self._question.frontend.kind == OUTSIDE_HOST and self._links[link].kind in _OWN_UPLINKS:
+            cause = Cause(UNCERTAIN, text, outcome=Status.WORKS)
+        return PodStep([cause], bypasses_node=True)
+
+    def _doubtful_next_hop(self, end: End) -> Cause | None:
+        """Return a cause unless something is known to answer the pod's ARP request for its next hop."""
+        route, destination = end.branch.route, only(end.branch.packets.destination)
+        if route is None or destination is None or self._link not in route.interfaces:
+            return None
+        hop = route.gateway or self._rules.address_text(destination)
+        entries = [entry for entry in self._inside.state.read(NEIGHBOURS) if entry.address == hop]
+        if silent := silent_neighbour(entries):
+            return silent._replace(text=f"in {self._title}, {silent.text}")
+        if any(entry.mac for entry in entries) or self._is_on_node(hop):
+            return None
+        return Cause(POD_ROUTE, f"in {self._title}, {describe_route(route)} needs {hop} on that link, and the node "
+                     "does not have this address", outcome=Status.UNKNOWN,
+                     fix="Check the gateway and the prefix length that the CNI gives to pods")
+
+    def _is_on_node(self, address: str) -> bool:
+        """Return whether the node or another of its pods answers for an address, or may do so."""
+        view, peer = self._view, self._links[self._link].peer_index
+        links = view.network.links
+        ports = [link for link in links.values() if link.ifindex == peer]
+        if not ports or view.network.hiding_cni or address.startswith(("169.254.", "fe80:")):
+            return True
+        attached = links.get(ports[0].master, ports[0])
+        return bool(attached.proxy_arp or address in view.state.read(POD_SOCKETS)) or contains(
+            view.rules.local, address_number(address))
+
+    def _other_dns(self) -> Cause | None:
+        frontend, servers = self._question.frontend, self._inside.dns_servers
+        if not (frontend.service and frontend.service.is_cluster_dns and servers) or frontend.address in servers:
+            return None
+        return Cause(UNCERTAIN, f"the resolv.conf of {self._title} names {', '.join(servers)}, not this Service. To "
+                     "test the pod's own DNS, give a name as the destination", outcome=Status.WORKS)
+
+    def _is_intercepted(self, exchanges: Sequence[Exchange]) -> bool:
+        """Return whether a rule hands requests to another socket of the pod, or may do so."""
+        requests = (exchange.request for exchange in exchanges)
+        return any(end.verdict == UNKNOWN or (end.is_local and end.branch.original) for end in requests)
+
+    def _has_listener(self, port: int) -> bool:
+        # A sidecar can also connect to the loopback address.
+        return any(listener[:2] == (self._question.frontend.protocol, port)
+                   for listener in self._inside.state.read(NODE_LISTENERS))
+
+    def _behind_proxy(self, request: Packets) -> PodStep:
+        is_for_all_ports = self._is_intercepted(self._trace(request._replace(destination_port=single(_UNUSED_PORT))))
+        if not is_for_all_ports or not self._inside.state.has(NODE_LISTENERS):
+            return PodStep(unchecked=[f"the listener behind the redirection in {self._title}"])
+        port = f"{request.destination_port[0]}/{self._question.frontend.protocol}"
+        return PodStep([Cause(
+            NOT_LISTENING, f"a sidecar accepts all connections to {self._title}, but port {port} has no listener "
+            "behind it", outcome=Status.UNKNOWN,
+            fix="Check that the pod's program runs and listens on this port, unless the sidecar serves it")],
+            outlasts_handshake=True)

@@ -1,0 +1,120 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""``explain`` begins and ends inside the pods: with their sandboxes, routes and rules."""
+
+from __future__ import annotations
+
+import pytest
+from support.node import node
+from support.pod_programs import add_pod, ask, run_program
+from support.tunnel_cluster import CALICO, FLANNEL
+
+pytestmark = pytest.mark.slow
+#: The rules of a service mesh that captures both directions.
+MESH = """
+iptables -t nat -A PREROUTING -p tcp ! --dport 15021 -j REDIRECT --to-ports 15006
+iptables -t nat -A OUTPUT -m owner --uid-owner 1337 -j RETURN
+iptables -t nat -A OUTPUT -p tcp ! -d 127.0.0.1 -j REDIRECT --to-ports 15001
+iptables -t mangle -A PREROUTING -m conntrack --ctstate INVALID -j DROP
+"""
+
+
+@pytest.fixture
+def cluster(start_cluster):
+    return start_cluster(count=2)
+
+
+def check_both(cluster, word, part, **question):
+    """The prediction and real packets give the same answer."""
+    for with_packets in (False, True):
+        answer, text = ask(cluster, with_packets=with_packets, **question)
+        assert (answer, part in text) == (word, True), text
+
+
+@pytest.mark.parametrize("cni", [FLANNEL, CALICO])
+def test_pods_with_programs_are_healthy(start_cluster, cni):
+    cluster = start_cluster(cni, count=2)
+    run_program(cluster, "client1", add_pod(cluster, "cart", "10.244.1.20"))
+    run_program(cluster, "server2", add_pod(cluster, "web", "10.244.2.10"))
+    check_both(cluster, "yes", "Can pod default/cart")
+    check_both(cluster, "yes", "10.244.1.10:8080", destination="default/web1")
+    check_both(cluster, "yes", "10.244.2.10:8080", source="default/web")
+
+
+@pytest.mark.parametrize(("address", "has_cgroup", "part"), [
+    ("10.244.1.20", True, "run in a sandbox without its address 10.244.1.20, which another sandbox has"),
+    ("10.244.1.20", False, "is in a sandbox without any process"),
+    ("10.244.2.10", True, "run in a sandbox without its address 10.244.2.10")])
+def test_an_abandoned_sandbox_is_not_the_pod(cluster, address, has_cgroup, part):
+    cluster.hosts["fresh"] = cluster.stack.enter_context(node())
+    uid = add_pod(cluster, "moved", address)
+    run_program(cluster, "fresh", uid if has_cgroup else "")
+    run_program(cluster, "server1")
+    assert cluster.connects("client1", "10.96.0.2")
+    check_both(cluster, "no", part)
+
+
+def test_two_pods_with_one_address_get_no_yes(cluster):
+    add_pod(cluster, "web", "10.244.2.10")
+    add_pod(cluster, "twin", "10.244.2.10")
+    check_both(cluster, "unknown", "the pods default/twin, default/web have the same address")
+
+
+def test_two_sandboxes_with_one_address_get_no_yes(cluster):
+    assert cluster.connects("client1", "10.96.0.2")
+    cluster.run("client2", "ip link set eth0 arp off; ip addr add 10.244.2.10/24 dev eth0")
+    run_program(cluster, "server2")
+    check_both(cluster, "unknown", "2 sandboxes on the node have the same address")
+
+
+def test_a_pod_with_a_second_interface(cluster):
+    cluster.run("node1", f"ip link add net1 link eth0 netns {cluster.hosts['client1'].name} type macvlan mode bridge")
+    cluster.run("outside", "ip addr add 203.0.113.50/32 dev lo")
+    cluster.servers.listen(cluster.hosts["outside"], "203.0.113.50", [8080])
+    cluster.run("client1", "ip link set net1 up; ip addr add 192.0.2.20/24 dev net1; "
+                           "ip route replace default via 192.0.2.254")
+    assert cluster.connects("client1", "203.0.113.50", 8080)
+    check_both(cluster, "yes", "sends from 192.0.2.20", destination="203.0.113.50:8080")
+    word, text = ask(cluster)
+    assert word == "no" and "after it leaves the pod 10.244.1.20 on net1" in text, text
+    assert "`default via 192.0.2.254 dev net1`" in text and "No rule," not in text, text
+
+
+def test_the_kernel_chooses_the_source(cluster):
+    cluster.run("client1", "ip addr add 10.9.9.9/32 dev eth0; ip route replace default via 10.244.1.1 src 10.9.9.9")
+    word, text = ask(cluster, "10.244.2.10:8080")
+    assert word == "no" and "10.9.9.9 > 10.244.2.10:8080" in text, text
+    assert ask(cluster, "10.244.2.10:8080", with_packets=False)[0] != "yes"
+
+
+@pytest.mark.parametrize(("host", "script", "part"), [
+    ("client1", "ip route del default", "in the pod 10.244.1.20, requests are lost, because there is no route"),
+    ("client1", "iptables -A OUTPUT -d 10.96.0.0/12 -j REJECT", "in the pod 10.244.1.20, requests are rejected"),
+    ("server2", "iptables-legacy -P INPUT DROP", "in the pod 10.244.2.10, requests are dropped"),
+    ("server2", "ip rule add to 10.244.1.0/24 prohibit", "in the pod 10.244.2.10, replies are lost")])
+def test_routes_and_rules_of_both_pods_count(cluster, host, script, part):
+    cluster.run(host, script)
+    check_both(cluster, "no", part)
+
+
+def test_a_prefix_that_is_too_short(cluster):
+    cluster.run("server2", "ip route add 10.244.0.0/16 dev eth0")
+    word, text = ask(cluster, with_packets=False)
+    assert word == "unknown" and "`10.244.0.0/16 dev eth0` needs 10.244.1.20 on that link" in text, text
+    assert ask(cluster)[0] == "no"
+
+
+def test_a_handshake_with_a_sidecar_does_not_prove_the_listener(cluster):
+    cluster.run("server2", MESH)
+    cluster.servers.listen(cluster.hosts["server2"], "0.0.0.0", [15006])
+    check_both(cluster, "yes", "10.244.2.10:8080")
+    check_both(cluster, "unknown", "port 9000/tcp has no listener", destination="10.244.2.10:9000")
+    cluster.run("client1", MESH)
+    word, text = ask(cluster, with_packets=False)
+    assert word == "yes" and "the proxy or NAT in the pod 10.244.1.20" in text, text
+
+
+def test_a_pod_may_redirect_one_port_to_its_program(cluster):
+    cluster.run("server2", "iptables -t nat -A PREROUTING -p tcp --dport 80 -j REDIRECT --to-ports 8080")
+    check_both(cluster, "yes", "the listener behind the redirection", destination="10.244.2.10:80")
