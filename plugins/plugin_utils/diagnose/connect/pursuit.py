@@ -127,10 +127,7 @@ class Pursuit:
             self._observe(self._reports)
             self._group_losses()
         elif stage == _TRACE:
-            for node, groups in self._lost.items():
-                traced = answered[node].incoming if node in answered else ()
-                for (_packet, positions), prediction in zip_longest(groups, traced):
-                    self._add_cause(positions, prediction)
+            self._add_causes(answered)
 
     def _observe(self, reports: Mapping[str, WatchReport]) -> None:
         observation = Observation(reports, lambda address: self._owners.get(address, ""))
@@ -160,6 +157,11 @@ class Pursuit:
         for (loss, _connection, _target), positions in groups.items():
             if packet := lost_packet(self.paths[positions[0]], loss):
                 self._lost.setdefault(loss.node, []).append((packet, positions))
+
+    def _add_causes(self, responses: Mapping[str, ProbeResponse]) -> None:
+        for node, groups in self._lost.items():
+            for (_packet, positions), prediction in zip_longest(groups, responses.get(node, ProbeResponse()).incoming):
+                self._add_cause(positions, prediction)
 
     def _add_cause(self, positions: Sequence[int], prediction: Prediction | None) -> None:
         """Complete some equal losses. A rule or route that is certain says more than the counter that it raises."""

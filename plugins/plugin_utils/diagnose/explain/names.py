@@ -98,8 +98,8 @@ def _parse_name(option: str, text: str) -> Target:
     parts = name.split("/")
     kind = _KINDS[parts.pop(0)] if len(parts) == 3 and parts[0] in _KINDS else ""
     if len(parts) != 2 or not all(map(is_name, parts)) or canonical(parts[0]):
-        raise ValueError(f"{option}: {short_repr(text)} is not NAMESPACE/NAME, NAMESPACE/NAME:PORT, ADDRESS:PORT, "
-                         f"[IPV6-ADDRESS]:PORT or DNS-NAME:PORT. Example: -e {option}=default/web")
+        raise ValueError(f"{option}: {short_repr(text)} is not NAMESPACE/NAME, NAMESPACE/NAME:PORT, DNS-NAME:PORT, "
+                         f"ADDRESS:PORT or [IPV6-ADDRESS]:PORT. Example: -e {option}=default/web")
     return Target(option, port.lower(), kind, parts[0], parts[1])
 
 
