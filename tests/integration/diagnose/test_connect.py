@@ -116,7 +116,7 @@ def test_a_filter_for_one_direction_of_the_tunnel_breaks_only_that_pair(tmp_path
     assert result.alarms == {("path-fails", "node1")}
     assert all(part in result.text for part in ("node1 to node3", "node3 to node1", "node3 itself to 10.96.0.1:80"))
     assert "checksum offload" in result.text
-    assert [sorted(requests) for requests in result.rounds[1:]] == [["node1", "node3"]] * 6
+    assert [sorted(requests) for requests in result.rounds[1:]] == [["node1", "node3"]] * 6 + [["node1"]]
 
 
 def test_a_node_that_loses_all_packets_is_the_only_broken_one(start_cluster):

@@ -109,7 +109,7 @@ def test_the_place_and_its_rule_are_named(start_cluster):
 @pytest.mark.parametrize(("host", "script", "destination", "parts"), [
     ("server2", "ip link set eth0 arp off", "default/web2", ["no ARP reply for 10.244.2.10 (node2 cni0)"]),
     ("client1", "ip route replace default via 10.244.1.77", "default/web2",
-     ["does not leave the pod", "no ARP reply for 10.244.1.77", "No rule,"]),
+     ["does not leave the pod", "no ARP reply for 10.244.1.77", "`default via 10.244.1.77 dev eth0`"]),
     ("node1", "ip route replace 2001:db8:2::/64 via 2001:db8:ff::99", "[2001:db8:2::10]:8080",
      ["within node1", "no neighbour advertisement for 2001:db8:ff::99"]),
     ("outside", "ip link set eth0-2 nomaster", "10.244.2.10:8080/udp", ["no ARP reply for 192.0.2.12"]),

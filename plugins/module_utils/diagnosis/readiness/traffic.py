@@ -25,7 +25,7 @@ from ...netfilter.model import DesiredState, Table
 from ...netfilter.plan.tables import EMPTY_TABLE, chains_after, plan_family
 from ...reconcile.node_rules import native_parts
 from ...trace.compare.affected import Destination
-from ...trace.compare.classes import Shares
+from ...trace.compare.classes import Shares, differs_for_others
 from ...trace.compare.difference import TrafficChange, compare_destination
 from ...trace.compare.effects import STOPS, Effect, effects, result_of
 from ...trace.evaluate.path import trace
@@ -152,9 +152,7 @@ def _is_visible(change: TrafficChange) -> bool:
     """
     if any(outcome.address == change.who.packets.source for outcome in change.before):
         return False
-    before, after = ({(outcome._replace(new_source_of_itself=""), share) for outcome, share in shares.items()}
-                     for shares in (change.before, change.after))
-    return before != after
+    return differs_for_others(change.before, change.after)
 
 
 def _finding(frontend: Frontend, found: set[Effect]) -> Finding:

@@ -82,10 +82,10 @@ def refutes_mtu(loss: Loss) -> bool:
     return bool(loss.cause and loss.cause.counter and loss.cause.counter not in OF_MTU)
 
 
-def judge_loss(losses: Sequence[Loss]) -> Result:
-    """Return the result for equal connections that have failed."""
+def judge_loss(losses: Sequence[Loss], is_to_pod: bool) -> Result:
+    """Return the result for equal connections that have failed. A cluster IP can lack a route on purpose."""
     loss, prediction = losses[0], losses[0].prediction
-    is_fault = bool(loss.certain_cause and loss.certain_cause.code in _NEVER_INTENDED)
+    is_fault = bool(is_to_pod and loss.certain_cause and loss.certain_cause.code in _NEVER_INTENDED)
     if loss.pod or (loss.place in (Place.IN_POD, Place.BEYOND, Place.UNSEEN) and not is_fault):
         # What a pod does with its packets is not the fault of the network.
         return Result.UNCLEAR

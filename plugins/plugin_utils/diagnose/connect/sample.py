@@ -66,7 +66,7 @@ class Sample:
         losses, is_large = [path.loss for path in lost if path.loss], bool(failure.connection.size)
         if not losses or (is_large and not refutes_mtu(losses[0])):
             return None
-        loss, result = losses[0], judge_loss(losses)
+        loss, result = losses[0], judge_loss(losses, is_to_pod=bool(failure.route.peer))
         cause = loss.certain_cause
         if result == Result.FAILS and loss.place == Place.IN_NODE and self._may_be_gone(failure):
             result = Result.UNCLEAR

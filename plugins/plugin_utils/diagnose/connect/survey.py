@@ -1,7 +1,16 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Leads the nodes through the rounds of ``nodenet_connect``. A healthy cluster needs only the first."""
+"""Leads the nodes through the rounds of ``nodenet_connect``. A healthy cluster needs only the first.
+
+A failed connection is not always an outage: a policy may deny it, or the pod may just have stopped. So:
+
+1. The source node tries pairs of pods that its own policies allow.
+2. If none to a node has worked, that node evaluates its rules too, and checks that its pods answer locally.
+3. The source node tries the pairs that both nodes allow.
+4. If these fail too, the target node repeats its check.
+5. Further rounds follow a sample of the failures.
+"""
 
 from __future__ import annotations
 
