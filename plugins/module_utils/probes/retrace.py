@@ -9,6 +9,7 @@ import socket
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
 from copy import copy
+from ipaddress import ip_address, ip_network
 
 from ..diagnosis.cause import Status
 from ..diagnosis.checks.pod_routes import POD_ROUTE, ROUTING_RULE
@@ -177,7 +178,7 @@ class _Retrace:
                           if rule["table"] == route.table]
             return LossCause(ROUTING_RULE.name, f"{text}, because of the routing rule {' or '.join(priorities[:3])}",
                              "Add an earlier routing rule (ip rule) that looks up this destination in the main table",
-                             is_certain=is_stray)
+                             is_certain=is_stray and self._hides_main_route(route))
         if not is_stray:
             return None
         if last.pod:
@@ -187,6 +188,13 @@ class _Retrace:
                          "Check why the CNI or its routing daemon has added no route to these pods. If this route is "
                          "meant for them, check the routes and filters of its next hop",
                          is_certain=route.network.endswith("/0"))
+
+    def _hides_main_route(self, route: Route) -> bool:
+        """Return whether the main table has a more specific route. Some CNIs have their own in another table."""
+        destination, length = ip_address(self._lost.last.destination), ip_network(route.network).prefixlen
+        networks = (ip_network(other.network) for other in self._network.routes[self._rules.family]
+                    if other.table == MAIN_TABLE)
+        return any(destination in network and network.prefixlen > length for network in networks)
 
 
 def _trace(rules: RuleSet, packets: Packets) -> list[Exchange]:

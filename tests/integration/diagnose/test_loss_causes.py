@@ -55,6 +55,12 @@ def test_the_routing_rule_of_a_vpn(cluster):
     assert word == "no" and "table 220`, because of the routing rule 219" in text and "No rule," not in text, text
 
 
+def test_a_table_with_the_exact_route_is_only_a_candidate(cluster):
+    cluster.run("node1", "ip route add 10.244.2.0/24 via 192.0.2.254 table 52; ip rule add pref 52 lookup 52")
+    [path] = follow(cluster, [Connection("10.244.1.20", "10.96.0.2", 80)])
+    assert "table 52" in path.loss.cause.text and not path.loss.cause.is_certain
+
+
 def test_a_node_that_was_not_predicted(start_cluster):
     cluster = start_cluster(HOST_GW)
     cluster.run("node1", "ip route replace 10.244.2.0/24 via 192.0.2.13")
