@@ -4,52 +4,55 @@ releases:
   0.1.0:
     changes:
       breaking_changes:
-        - Change windows (commit_guard, first build) - a guard that this build has armed
-          cannot roll back nftables mode. Confirm that run or roll it back before you
-          switch to that mode.
+        - Change windows (commit_guard, first build) - a guard that this build has
+          armed cannot roll back nftables mode. Confirm that run or roll it back before
+          you switch to that mode.
         - Diagnosis (nftables_readiness, early builds) - run it again before you switch
           modes. It now also finds sets that crash the nft of kube-proxy.
         - Diagnosis (verify, early builds) - a node in IPVS mode can now differ instead
-          of being ``not compared``. So can a node whose service rules of another mode
-          or iptables backend lead to other endpoints.
-        - Diagnosis (verify, early builds) - allow its user the verb ``watch`` in addition
-          to ``list``. The verdict ``broken`` now fails the playbook. To fail only as
-          before, set ``nodenet_fail_on`` to ``[differs, failed]``.
+          of being ``not compared``. So can a node whose service rules of another
+          mode or iptables backend lead to other endpoints.
+        - Diagnosis (verify, early builds) - allow its user the verb ``watch`` in
+          addition to ``list``. The verdict ``broken`` now fails the playbook. To
+          fail only as before, set ``nodenet_fail_on`` to ``[differs, failed]``.
         - Diagnosis (verify, early builds) - with ``nodenet_saves``, a cluster without
-          Services or EndpointSlices now gives ``not compared`` instead of an error. To
-          fail in that case, add this verdict to ``nodenet_fail_on``.
-        - Follow (early builds) - metrics now have kube-proxy's label ``ip_family`` for
-          version 1.33 and later. Check your queries.
-        - Follow (early builds) - the documented commands left the administrator's key
-          in ``follow.kubeconfig``, readable by all users. Delete that file, and use the
-          playbook ``follow``, which gives nodes a token that can only read. If you manage
-          their rights yourself, apply ``rbac.yml`` again, because nftables mode now reads
-          ServiceCIDR objects.
-        - 'General - these steps are only for an upgrade from the two early builds of
-          0.1.0. You have one if your ``plan.json`` has ``"plan_format": 1``, or if the
-          files in ``/var/lib/nodenet/applied`` on a node have ``"version":1``. You have
-          the first build if these files also have the key ``witnesses``, or if the installed
-          collection has no module ``packet_trace``.'
-        - Input (cluster directories, early builds) - ``.txt`` files with objects and
-          files in UTF-16 are now read too. Remove old copies of exports from the directory.
-        - Input (kubeconfigs, early builds) - with several files in ``KUBECONFIG``, the
-          first current context now counts, as in kubectl, instead of the last one. Check
-          which cluster your jobs read.
-        - Modules (floating_ip, first build) - floating IPs of Pods were enabled by default,
-          and now follow Felix's setting ``floatingIPs``. A node that has them keeps them,
-          with a warning, until you set ``enabled`` (in roles, ``calico_nat_floating_ip_enabled``).
-          Without ``remember``, this holds only while no FelixConfiguration disables them.
-        - Modules (kube_nat_chains, early builds) - if you remove an option from a task,
-          the node no longer keeps its old value. Add options that you passed only once
-          to the inventory. Early builds did not record which options a task has set,
-          except the first build with ``remember``. So run the unchanged task once before
-          you remove an option, or set the option to the value that you want.
-        - Roles (persistence, first build) - if another early build installed its agent
-          on a node whose files have the key ``witnesses``, run the role ``persistence``
+          Services or EndpointSlices now gives ``not compared`` instead of an error.
+          To fail in that case, add this verdict to ``nodenet_fail_on``.
+        - Follow (early builds) - metrics now have kube-proxy's label ``ip_family``
+          for version 1.33 and later. Check your queries.
+        - Follow (early builds) - the documented commands left the administrator's
+          key in ``follow.kubeconfig``, readable by all users. Delete that file, and
+          use the playbook ``follow``, which gives nodes a token that can only read.
+          If you manage their rights yourself, apply ``rbac.yml`` again, because nftables
+          mode now reads ServiceCIDR objects.
+        - 'General - these steps are only for an upgrade from the two early builds
+          of 0.1.0. You have one if your ``plan.json`` has ``"plan_format": 1``, or
+          if the files in ``/var/lib/nodenet/applied`` on a node have ``"version":1``.
+          You have the first build if these files also have the key ``witnesses``,
+          or if the installed collection has no module ``packet_trace``.'
+        - Input (cluster directories, early builds) - ``.txt`` files with objects
+          and files in UTF-16 are now read too. Remove old copies of exports from
+          the directory.
+        - Input (kubeconfigs, early builds) - with several files in ``KUBECONFIG``,
+          the first current context now counts, as in kubectl, instead of the last
+          one. Check which cluster your jobs read.
+        - Modules (floating_ip, first build) - floating IPs of Pods were enabled by
+          default, and now follow Felix's setting ``floatingIPs``. A node that has
+          them keeps them, with a warning, until you set ``enabled`` (in roles, ``calico_nat_floating_ip_enabled``).
+          Without ``remember``, this holds only while no FelixConfiguration disables
+          them.
+        - Modules (kube_nat_chains, early builds) - if you remove an option from a
+          task, the node no longer keeps its old value. Add options that you passed
+          only once to the inventory. Early builds did not record which options a
+          task has set, except the first build with ``remember``. So run the unchanged
+          task once before you remove an option, or set the option to the value that
+          you want.
+        - Roles (persistence, first build) - if another early build installed its
+          agent on a node whose files have the key ``witnesses``, run the role ``persistence``
           now. That agent restores nothing after a reboot.
-        - Roles (role node, early builds) - variables of the inner roles, such as ``kube_nat_refuse``
-          or ``kube_nat_cluster``, were ignored. They now have precedence over the ``node_``
-          variables. Remove those that you do not want.
+        - Roles (role node, early builds) - variables of the inner roles, such as
+          ``kube_nat_refuse`` or ``kube_nat_cluster``, were ignored. They now have
+          precedence over the ``node_`` variables. Remove those that you do not want.
       major_changes:
         - Change windows (plan, apply, rollback, remove) - show what a change does
           to connections, and apply it in batches. A node rolls itself back unless
@@ -1022,6 +1025,11 @@ releases:
           makes the healthy nodes of its batch roll back.
         - Change windows (plan) - if several modules change a node, the effects are
           those of all of them together.
+        - Change windows - On a node with more than 1,000 routes, a plan could miss
+          the route of a floating IP. It now checks the routes of the node's own floating
+          IPs, and names the node if it cannot check those of another one.
+        - Change windows - The playbooks ``remove`` and ``ipvs_cleanup`` also take
+          ``nodenet_serial`` from the inventory.
         - Change windows - a relative path in ``node_cluster``, ``kube_nat_cluster``
           or ``calico_nat_cluster`` was searched in the collection, where ``cluster.yml``
           is the cluster of the demo. It is now searched in the working directory.
@@ -1029,8 +1037,36 @@ releases:
           a rule, and no longer moves jumps above such a rule.
         - Change windows - in nftables mode, a rollback and an undo delete the chains
           that the run has added.
+        - Diagnosis (explain) - a Yes needs replies to a translated source to lead
+          back to the node. Packets must also pass ``rp_filter`` and the firewall
+          on the link to which the other node sends them.
+        - Diagnosis (explain) - an abandoned sandbox, two pods with one address, and
+          a sidecar without a listener behind it no longer get a Yes. The result for
+          full-sized packets names the endpoints that were tested.
+        - Diagnosis (explain) - if masquerading hides a client from a policy, the
+          fix names its reason, such as ``clusterCIDR``. It no longer advises to allow
+          the address of the node. Several other fixes open or delete less, too.
+        - Diagnosis - a BGP mesh whose pools all have ``disableBGPExport`` is ``broken``.
+          So is a node that translates pods to the address of another node, that loses
+          replies because of the address of its tunnel, or on which two pods of Calico
+          have one address.
+        - Diagnosis - a bandwidth limit is no longer taken for an MTU, and checksum
+          offload is advised only for a tunnel.
+        - Diagnosis - an unused link of an earlier CNI, such as ``kube-bridge`` or
+          ``cilium_host``, no longer hides an outage.
+        - Diagnosis - watchers see packets leave on a macvlan uplink and on a VLAN
+          without offload. They also follow many UDP connections on kernels before
+          6.9.
         - General (playbooks) - time limits, progress, reports and the clean-up of
           pods also work if another playbook precedes ours on the command line.
+        - General - After Ctrl-C, a playbook sometimes went on waiting for a running
+          command, or for a task that was sending its result. It now ends, and kills
+          tasks that do not react within 3 seconds.
+        - Input - a filtered output in a saved file, such as that of ``ip neigh show
+          dev cni0`` or ``ip route show table 7``, was read as routes or as complete,
+          which could give a false outage. It now counts only for its link or table.
+        - Input - a saved file that begins with its command, without a prompt, is
+          now read.
         - Input - as in kubectl, a client certificate or a password wins over a credential
           plugin, and ``tls-server-name`` can end with a dot.
         - Input - with ``auth-provider`` ``oidc``, renewed tokens are saved in the
@@ -1050,6 +1086,11 @@ releases:
           destroys its ipsets.
         - Modules (busy nodes) - tables with an MSS clamp, ``iif``, ``oif``, a flowtable
           or a chain on a device can be copied.
+        - Modules (calico_masq) - with Calico 3.31 and 3.32, the set ``all-hosts-net``
+          has only the addresses in Calico's annotations of the Nodes, as with Felix.
+          With ``exclusions=pools_and_hosts``, packets to a Node without them are
+          now masqueraded, and a warning names it. To exempt it, list the addresses
+          in ``hosts``.
         - 'Modules (floating_ip, service_loop_block, calico_masq) - a task with ``exclusive:
           false`` no longer brings back entries that Felix has deleted. It names them
           in a warning. An empty chain that still has its jump, or an empty set, is
@@ -1089,9 +1130,27 @@ releases:
           another source replaces it.
         - Change windows - warn about variables of the collection in ``group_vars``
           and ``host_vars`` of the working directory that Ansible has not loaded.
+        - Diagnosis (explain) - the destination can be ``DNS-NAME:PORT``. The source
+          resolves it with its own ``resolv.conf``.
+        - Diagnosis (explain) - the routes and rules inside the pods at both ends
+          are a part of the path. The source's kernel chooses the address and interface
+          of a real connection.
+        - Diagnosis - the finding about a missing tunnel or route says if the agent
+          of the CNI does not run, and why.
+        - Diagnosis - the last line of ``verify`` counts the nodes whose way to other
+          pods is open. ``nodenet_connect`` tests these ways.
+        - Diagnosis - with ``-vvv``, ``verify`` and ``explain`` print the traceback
+          of a check that has crashed.
+        - Diagnosis - with real packets, a loss gets its cause. Its node or pod traces
+          the packet again as it was seen there, and reads the kernel's drop counters.
+          ``verify.json`` has the format 4.
         - General - the manual has a tutorial that needs no cluster, a page of concepts,
           and tables of the playbooks' variables. ``mkdocs serve`` in a checkout shows
           it as a site with search.
+        - General - the tables of the playbooks' variables have their types.
+        - Input - saved files can have the output of ``ip -br addr`` and ``ip -br
+          neigh``. A warning names a file whose name announces another command than
+          its content.
         - Modules - the new effect ``affinity`` means that clients begin or cease
           to keep their endpoint. Each change in ``traffic`` says whether it is a
           ``loss``.
@@ -1119,10 +1178,15 @@ releases:
           and no cache.
     fragments:
       - 0.4.0.yml
+      - batches-and-routes.yml
       - busy.yml
+      - causes-of-losses.yml
       - configuration.yml
+      - end-after-ctrl-c.yml
       - entries.yml
       - manual.yml
+      - model-of-nodes.yml
+      - partial-listings.yml
       - plans.yml
       - preview.yml
       - secrets.yml

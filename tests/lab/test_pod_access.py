@@ -170,6 +170,13 @@ def test_explain_has_pods_only_on_the_nodes_that_it_reads(bare):
     assert "Answer: Yes." in run.flat and "WARNING" not in run.text, run.text
 
 
+def test_explain_reads_the_resolv_conf_of_a_real_container(bare):
+    # This cluster has no DNS.
+    run = through_pods(bare, "explain", source=f"default/{pod_on(bare, 'node2', 'app=client')}", destination="web:80")
+    run.failed("Answer: No.", "resolv.conf (10.96.0.10) answers the query for web.default.svc.cluster.local")
+    assert "is assumed" not in run.flat, run.text
+
+
 def test_collect_and_readiness_write_nothing_on_the_nodes(bare):
     through_pods(bare, "collect").ok()
     archive = f"{bare.home}/.nodenet/collected.tar.gz"
