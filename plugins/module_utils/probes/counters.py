@@ -10,9 +10,11 @@ import struct
 import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import ExitStack, suppress
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from io import FileIO
+from threading import Event
 from typing import BinaryIO
 
 from ..netfilter.kernel.netlink import NETLINK_NETFILTER, NETLINK_ROUTE, Netlink, attributes, printable_name
@@ -29,30 +31,33 @@ _QDISC, _QUEUE = struct.Struct("=4xi12x"), struct.Struct("=8xII12xI")
 _Values = Iterator[tuple[tuple[str, ...], int]]
 
 
-class CounterLog:
-    """How the counters of some namespaces have risen."""
+@contextmanager
+def counting(sources: Sequence[Source]) -> Iterator[list[Interval]]:
+    """Yield a list that has the readings after the block. A thread makes them, because the kernel can be slow."""
+    intervals, ended = list[Interval](), Event()
+    with ThreadPoolExecutor(1) as thread:
+        reading = thread.submit(lambda: list(_intervals(sources, ended)) if sources else [])
+        try:
+            yield intervals
+        finally:
+            ended.set()
+    intervals += reading.result()
 
-    def __init__(self, sources: Sequence[Source], cleanup: ExitStack) -> None:
-        self._readers = [(source.address, read) for source in sources for read in source.run(partial(_open, cleanup))]
-        self._values: dict[DropCounter, int] = {}
-        self._read_at = self._due = 0.0
-        self.intervals: list[Interval] = []
 
-    def read_if_due(self) -> float:
-        """Return the seconds until the next reading."""
-        if time.monotonic() >= self._due:
-            start, used, values = time.time(), time.process_time(), Counter[DropCounter]()
-            for pod, read in self._readers:
+def _intervals(sources: Sequence[Source], ended: Event) -> Iterator[Interval]:
+    earlier, read_at, pause = Counter[DropCounter](), 0.0, 0.0
+    with ExitStack() as cleanup:
+        readers = [(source.address, read) for source in sources for read in source.run(partial(_open, cleanup))]
+        while not ended.wait(pause):
+            start, used, values = time.time(), time.thread_time(), Counter[DropCounter]()
+            for pod, read in readers:
                 with suppress(OSError):
                     for fields, value in read():
                         values[DropCounter(pod, *fields)] += value
-            if self._read_at:
-                self.intervals.append(Interval(self._read_at, time.time(), [
-                    (counter, rise) for counter, value in values.items()
-                    if (rise := value - self._values.get(counter, value)) > 0]))
-            self._values, self._read_at = values, start
-            self._due = time.monotonic() + max(_PAUSE, _REST * (time.process_time() - used))
-        return max(self._due - time.monotonic(), 0)
+            if read_at:
+                yield Interval(read_at, time.time(), [(counter, rise) for counter, rise in (values - earlier).items()
+                                                      if counter in earlier])
+            earlier, read_at, pause = values, start, max(_PAUSE, _REST * (time.thread_time() - used))
 
 
 def _open(cleanup: ExitStack) -> list[Callable[[], _Values]]:

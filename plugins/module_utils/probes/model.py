@@ -282,7 +282,9 @@ class WatchReport(NamedTuple):
     #: The packets that have passed the kernel's filter, and the CPU time of the watcher.
     received: int
     cpu_seconds: float
-    #: With ``WatchOrder.counts``: the times of all sightings, also of repeated ones, and the readings.
+    #: The tags of datagrams whose replies may have passed before the watcher knew their ports.
+    late_tags: Sequence[int] = ()
+    #: The times of all sightings, also of repeated ones. With ``WatchOrder.counts``, the readings of the counters.
     moments: Sequence[float] = ()
     intervals: Sequence[Interval] = ()
 

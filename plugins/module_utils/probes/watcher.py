@@ -26,10 +26,10 @@ from ..netfilter.kernel.process import run_detached
 from ..netfilter.kernel.rtnetlink import read_neighbours
 from ..node_state.from_kernel import KernelState
 from ..node_state.parts.network import NETWORK
-from .counters import CounterLog
+from .counters import counting
 from .exits import Exits
 from .headers import HeaderReader
-from .model import Sighting, Solicitation, WatchOrder, WatchReport
+from .model import REQUEST, Sighting, Solicitation, WatchOrder, WatchReport
 from .pods import Source, find_pods
 from .socket_filter import MOST_BYTES, MOST_NEIGHBOURS, MOST_REPLIES, Selection, attach_filter
 
@@ -56,7 +56,10 @@ class _Watcher:
         self.sockets: dict[socket.socket, str] = {}
         self.pods = list(find_pods(sorted(set(order.addresses) - {order.client}), cleanup, uids))
         self._exits_of_pods = {pod.address: Exits(pod.run(lambda: KernelState().read(NETWORK))) for pod in self.pods}
-        self.moments: list[float] = []
+        self._moments: list[float] = []
+        #: By tag: when its last request was seen, and when the filters have learnt the ports of its UDP replies.
+        self._requested: dict[int, float] = {}
+        self._learnt: dict[int, float] = {}
         for source in (Source(""), *self.pods):
             self.sockets[cleanup.enter_context(source.run(self._open))] = source.address
         self._sightings: dict[Sighting, float] = {}
@@ -86,7 +89,9 @@ class _Watcher:
         for seen_at, pod, link, ether_type, direction, data in sorted(packets, key=lambda packet: packet[0]):
             content = self._reader.read(ether_type, data)
             if isinstance(content, Sighting):
-                self.moments.append(seen_at / 1e9)
+                self._moments.append(seen_at / 1e9)
+                if content.kind == REQUEST:
+                    self._requested[content.tag] = seen_at / 1e9
                 self._sightings.setdefault(content._replace(
                     pod=pod, link=link, is_outgoing=direction == socket.PACKET_OUTGOING,
                     is_misaddressed=direction == socket.PACKET_OTHERHOST), seen_at)
@@ -94,10 +99,18 @@ class _Watcher:
                 self._answered.add((content.address, content.asking))
             elif content and content.address != content.asking:
                 self._asked.setdefault(Solicitation(content.address, content.asking, pod, link), seen_at)
+        self._learn_replies()
+
+    def _learn_replies(self) -> None:
         replies = list(self._reader.replies)[-MOST_REPLIES:]
-        if replies != list(self._selection.replies):
+        if new := set(replies).difference(self._selection.replies):
             self._selection = self._selection._replace(replies=replies)
             attach_filter(self.sockets, self._selection)
+            self._learnt.update(dict.fromkeys(map(self._reader.replies.__getitem__, new), time.time()))
+
+    @property
+    def _late_tags(self) -> list[int]:
+        return [tag for tag, learnt_at in self._learnt.items() if self._requested.get(tag, 0) < learnt_at]
 
     def _waiting(self, watching: socket.socket) -> Iterator[tuple[float, str, str, int, int, bytes]]:
         with suppress(BlockingIOError):
@@ -125,7 +138,8 @@ class _Watcher:
                   if entry.state in ("failed", "incomplete") and entry.address in wanted]
         failed += [asked for pod in self.pods for asked in pod.run(partial(_silent_gateways, pod.address))]
         return WatchReport(sightings, [*unanswered.values(), *failed], list(filter(None, self.sockets.values())),
-                           self._exits.addresses, self._hidden, self._received, time.process_time())
+                           self._exits.addresses, self._hidden, self._received, time.process_time(), self._late_tags,
+                           self._moments)
 
 
 def _silent_gateways(pod: str) -> list[Solicitation]:
@@ -173,15 +187,12 @@ def _serve(watcher: _Watcher, listener: socket.socket, counts: bool) -> None:
     result: WatchReport | str
     client = None
     try:
-        with ExitStack() as cleanup:
-            log = CounterLog([Source(""), *watcher.pods], cleanup) if counts else None
+        with counting([Source(""), *watcher.pods] if counts else ()) as intervals:
             while client is None:
-                ready = select.select([listener, *watcher.sockets], [], [], log.read_if_due() if log else None)[0]
+                ready = select.select([listener, *watcher.sockets], [], [])[0]
                 watcher.receive()
                 client = _accept(listener) if listener in ready else None
-        result = watcher.report()
-        if log:
-            result = result._replace(moments=watcher.moments, intervals=log.intervals)
+        result = watcher.report()._replace(intervals=intervals)
     except (OSError, NetfilterError) as error:
         result = str(error)
     while client is None:

@@ -5,16 +5,19 @@
 
 from __future__ import annotations
 
+import os
+import re
+import signal
 import sys
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection
+from ansible_collections.metal.nodenet.plugins.module_utils.probes.model import Connection, ProbeResponse
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.findings import with_measurements
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.connect.pursuit import COPIES, Pursuit
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit import Audit, Verdict
 from support.builders import endpoint, endpoint_slice, service
 from support.pod_programs import ask
-from support.probes import run_pursuit, survey
+from support.probes import run_pursuit, run_request, survey
 from support.tunnel_cluster import HOST_GW
 from support.waiting import wait_until
 
@@ -133,14 +136,32 @@ def test_a_loss_behind_a_macvlan_uplink_is_not_within_the_node(cluster):
     assert path.loss.text == "the request is lost after it leaves node1 on lan for 198.51.100.7"
 
 
-def test_the_largest_filter_fits_the_socket_memory_of_older_kernels(cluster):
-    # Before Linux 6.8, a namespace has no such sysctl, and this value is the default.
-    for host in cluster.hosts:
-        cluster.run(host, "sysctl -qew net.core.optmem_max=20480")
+def serve_udp(cluster):
     cluster.start("server2", sys.executable, "-Sc", "import socket\n"
                   "s = socket.socket(type=socket.SOCK_DGRAM); s.bind(('', 9000))\n"
                   "while True: s.sendto(b'reply', s.recvfrom(99)[1])")
     wait_until(lambda: ":9000" in cluster.hosts["server2"].exec("ss", "-lun"), "the server listens")
+
+
+def test_a_reply_that_a_slow_watcher_has_missed_does_not_blame_the_pod(cluster):
+    serve_udp(cluster)
+    cluster.run("node2", "iptables -I FORWARD -p udp --sport 9000 -j DROP")
+    pursuit = Pursuit([("node1", Connection("10.244.1.20", "10.244.2.10", 9000, "dns"))] * 4, cluster.nodes, {}, [])
+    pursuit.receive({name: run_request(cluster.nodes[name], order) for name, order in pursuit.next_requests().items()})
+    watcher = int(re.search(r"pid=(\d+)", cluster.nodes["node2"].exec("ss", "-ap", "--packet"))[1])
+    request, trials = pursuit.next_requests()["node1"], []
+    for number, tagged in ((signal.SIGSTOP, request.tagged[:1]), (signal.SIGCONT, request.tagged[1:])):
+        os.kill(watcher, number)
+        trials += run_request(cluster.nodes["node1"], request._replace(tagged=tagged, is_spread=True)).trials
+    pursuit.receive({"node1": ProbeResponse(trials)})
+    assert {path.loss.place for path in run_pursuit(pursuit, cluster.nodes)} == {"in node"}
+
+
+def test_the_largest_filter_fits_the_socket_memory_of_older_kernels(cluster):
+    # Before Linux 6.8, a namespace has no such sysctl, and this value is the default.
+    for host in cluster.hosts:
+        cluster.run(host, "sysctl -qew net.core.optmem_max=20480")
+    serve_udp(cluster)
     paths = follow(cluster, [Connection("10.244.1.20", "10.244.2.10", 9000, "udp")] * 128,
                    [f"2001:db8::ffff:{number}" for number in range(126)], expects_loss=False)
     assert len(paths) == 128 and any(path.reply for path in paths[-8:]) and not any(path.loss for path in paths)

@@ -37,7 +37,7 @@ tcp.bind(("", 9000)), tcp.listen(), udp.bind(("", 9000))
 while True:
     for ready in select.select([tcp, udp], [], [])[0]:
         try:
-            tcp.accept()[0].close() if ready is tcp else udp.sendto(b"secret", udp.recvfrom(99)[1])
+            tcp.accept()[0].close() if ready is tcp else udp.sendto(b"secret" * 9, udp.recvfrom(99)[1])
         except OSError:
             pass
 """
@@ -80,7 +80,7 @@ def test_a_loss_at_a_random_step_gets_its_place_and_cause(start_cluster, cni, ip
             pursuit = Pursuit([(f"node{n}", connection)] * COPIES, [f"node{n}"], owners, [server])
             pursuit.expects_loss = True
             paths = run_pursuit(pursuit, cluster.nodes)
-        assert {path.loss and path.loss[:3] for path in paths} == {fault and fault.place}, (fault, paths)
+        assert {path.loss and path.loss[:3] for path in paths} == {fault and fault.place}, f"{fault} {paths}"
         counts[fault.place[0] if fault else "no fault"] += 1
         if fault:
             cluster.run(fault.host, fault.repair)

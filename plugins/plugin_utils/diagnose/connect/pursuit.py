@@ -138,8 +138,8 @@ class Pursuit:
             tags = sorted(observation.by_tag.keys() - {0}) or [0]
             self.paths = [observation.path_of_client(tag, connection) for tag in tags if reports]
             return
-        self.paths = [observation.path_of(tag, node, attempt) for tag, (node, attempt) in self._attempts.items()
-                      if node in reports]
+        self.paths = _without_late({tag: observation.path_of(tag, node, attempt)
+                                    for tag, (node, attempt) in self._attempts.items() if node in reports}, reports)
         unexpected = {path.loss.other for path in self.paths if path.loss and path.loss.place == Place.BEYOND}
         unexpected -= {"", *self._nodes}
         if unexpected and self._repeats < _MOST_REPEATS:
@@ -176,3 +176,11 @@ class Pursuit:
         times = [path.last_step.seen.time if path.last_step else path.attempt.time for path in paths]
         sent, report = [path.attempt.time for path in self.paths if path.node == loss.node], self._reports[loss.node]
         return closed_queue(report, loss.pod, next_links) or counted_cause(report, loss.pod, times, sent)
+
+
+def _without_late(paths: Mapping[int, ObservedPath], reports: Mapping[str, WatchReport]) -> list[ObservedPath]:
+    """Leave out a loss whose reply may have passed unseen, if an equal one was seen completely."""
+    late = {tag for report in reports.values() for tag in report.late_tags}
+    complete = {(path.attempt.connection, path.target) for tag, path in paths.items() if path.loss and tag not in late}
+    return [path for tag, path in paths.items()
+            if not (path.loss and tag in late and (path.attempt.connection, path.target) in complete)]
