@@ -21,6 +21,7 @@ class Fault(NamedTuple):
     place: tuple
     #: A pattern for the text of the right cause; None if no node or pod has it.
     cause: str | None
+    needs_tcp: bool = False
 
 
 def _table(host, family, hook, rule, place, cause="drop` in chain c of table .*fault", verdict="drop"):
@@ -46,9 +47,9 @@ def _ipsec(host, direction, selector, place):
 def _bad_packets(pod, address, in_pod, in_node):
     statement = "ip6 hoplimit set 1" if ":" in address else "ip ttl set 1"
     yield _table(pod, "netdev", "egress device eth0", _DATA, in_node, "TTL has run out", statement)
-    # This needs without_offload.
-    yield _table(pod, "netdev", "ingress device eth0", "tcp checksum set 1; add rule netdev fault c", in_pod,
-                 "checksum is wrong", "udp checksum set 1")
+    # This needs without_offload. The kernel delivers some datagrams in spite of such a rule.
+    yield _table(pod, "netdev", "ingress device eth0", "", in_pod, "checksum is wrong",
+                 "tcp checksum set 1")._replace(needs_tcp=True)
 
 
 def without_offload(cluster):

@@ -67,6 +67,8 @@ def test_a_loss_at_a_random_step_gets_its_place_and_cause(start_cluster, cni, ip
         if not ipv6 and connection.protocol == "tcp":
             connection = connection._replace(address=f"10.96.0.{m}", port=80)
         fault = chance.choice(list(faults(cluster, n, m, ipv6))) if chance.random() < 0.85 else None
+        if fault and fault.needs_tcp:
+            connection = connection._replace(protocol="tcp")
         wait_until(partial(cluster.connects, f"client{n}", server, 8080, 1), "the last fault is over")
         if fault:
             cluster.run(fault.host, fault.damage)
