@@ -83,6 +83,8 @@ def _contradiction(state, probe, answer):
         return "" if answer.word == "partly" and is_named else "large packets are lost because of the MTU"
     if answer.word == "unknown" and probe["address"] in OPEN.get(state, ()):
         return ""
+    if state == "o23-four-faults" and probe["from"] == "default/tool-1":
+        return "" if (answer.word, "address-conflict" in codes) == ("unknown", True) else "two pods have its address"
     if answer.word != ("yes" if probe["answered"] else "no"):
         return f"{probe['answered']} of {probe['sent']} connections were answered"
     if "network-policy" in codes and not state.startswith(WITH_POLICY):

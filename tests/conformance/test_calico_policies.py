@@ -216,10 +216,10 @@ def test_a_global_policy_that_keeps_all_pods_of_a_node_from_the_dns_is_broken(re
 
 def test_pods_need_not_reach_the_dns_pods_on_a_node_with_a_cache(recorded):
     cluster = recorded("o01-egress-without-dns")
-    for suffix in ("ip-link.json", "ip-addresses.json"):
+    for suffix, more in (("ip-link.json", {}), ("ip-addresses.json", {"addr_info": []})):
         path = cluster.folder / f"node1.{suffix}"
         links = json.loads(path.read_text())
-        path.write_text(json.dumps([*links, {"ifindex": 99, "ifname": "nodelocaldns", "flags": [], "addr_info": []}]))
+        path.write_text(json.dumps([*links, {"ifindex": 99, "ifname": "nodelocaldns", "flags": [], **more}]))
     assert cluster.alarms("node1") == {}
 
 

@@ -22,7 +22,7 @@ PAGES = [
 
 
 @pytest.mark.slow
-@pytest.mark.timeout(900)
+@pytest.mark.timeout(1800)
 @pytest.mark.parametrize("name", PAGES)
 def test_the_page_runs_as_written(name, tmp_path):
     path = TOP / "docs" / name

@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.acce
 from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.report.audit_file import audit_data, merge_audits
 from support.network_audits import audit_states, captured, states_of
 from support.tunnel_cluster import FLANNEL, HOST_GW, tunnel_cluster
+from support.waiting import wait_until
 
 DROP = "FORWARD -d 10.244.2.0/24 -j DROP"
 
@@ -57,7 +58,8 @@ def test_an_uplink_that_is_switched_off_explains_the_routes_that_went_with_it(tm
         assert (hosts, finding.code, finding.culprit) == (["node2"], "link-down", "the link eth0 is down")
         assert finding.fix.startswith("Bring the link up, and restore any routes")
         cluster.run("node2", "; ".join(["ip link set eth0 up", *(f"ip route add {route}" for route in routes)]))
-        assert cluster.connects("client1", "10.96.0.2")
+        # An ARP request from the time before can still fail, and take a connection with it.
+        wait_until(lambda: cluster.connects("client1", "10.96.0.2"), "connections work again")
         assert not outages(audit_of(cluster))
 
 

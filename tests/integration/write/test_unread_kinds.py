@@ -45,7 +45,8 @@ def pod(annotations):
 
 
 OBJECTS = [
-    kubernetes_node("node-1", addresses=[{"type": "InternalIP", "address": "192.0.2.11"}]),
+    {**kubernetes_node("node-1", addresses=[{"type": "InternalIP", "address": "192.0.2.11"}]),
+     "metadata": {"name": "node-1", "annotations": {"projectcalico.org/IPv4Address": "192.0.2.11/24"}}},
     service(lb=["203.0.113.1"], loadBalancerSourceRanges=["192.0.2.0/24"]), endpoint_slice("10.244.1.5"), pod(FLOATING),
     calico("IPPool", "pods", cidr="10.244.0.0/16", natOutgoing=True),
     calico("BGPConfiguration", serviceClusterIPs=[{"cidr": "10.96.0.0/12"}]),
