@@ -26,6 +26,7 @@ from .iptables.read_options import options_from_rules, versions_from_rules
 from .nftables.names import TABLE
 from .nftables.older_state import is_older_table
 from .nftables.read_options import options_from_tables, versions_from_tables
+from .options import PRIMARY
 
 #: Older kubelets write rules in these chains, too.
 _KUBELET_CHAINS = (chain_names.FIREWALL, chain_names.MARK_DROP, chain_names.MARK_MASQ, chain_names.POSTROUTING)
@@ -57,9 +58,13 @@ def explain_tables(params: ProxyParams, node: NodeState, kinds: Differences,
     current = {family: plan.before for family, plan in plans.items() if plan and plan.before}
     desired = {family: plan.after for family, plan in plans.items() if plan and plan.after}
     missing = [f"{family} {TABLE}" for family in desired if family not in current]
+    options = options_from_tables(current)
+    if options.get("nodeport_addresses") == list(params.nodeport_addresses or [PRIMARY]):
+        # The desired table has the addresses for which "primary" stands. If they are missing, the option still fits.
+        del options["nodeport_addresses"]
     cause = FLUSHED.message(f"the table does not exist: {', '.join(missing)}") if missing else (
         _other_version(params.layout, versions_from_tables(current.values()))
-        or _other_option(options_from_tables(desired), options_from_tables(current)))
+        or _other_option(options_from_tables(desired), options))
     return explain_kinds(params, node, kinds, cause, (is_older_table(plan) for plan in plans.values() if plan))
 
 

@@ -5,11 +5,12 @@
 
 from __future__ import annotations
 
+import json
 from pathlib import Path
 from typing import Any
 
 import pytest
-from support.builders import endpoint, endpoint_slice, port_chain, service
+from support.builders import endpoint, endpoint_slice, kubernetes_node, port_chain, service
 from support.node import Node
 from support.programs import kube_proxy, running
 
@@ -86,6 +87,18 @@ def test_a_wrong_option_is_the_cause(nft_node: Node) -> None:
     assert kinds(found) == {"changed": ["KUBE-FORWARD", "KUBE-MARK-MASQ", "KUBE-POSTROUTING"]}
     found = differences(nft_node, **{**BEFORE, "masquerade_bit": 20, "detect_local": {"cidrs": ["10.0.0.0/8"]}})
     assert found["cause"] == "detect_local: 10.0.0.0/8 is set, but the rules on the node use 10.244.0.0/16"
+
+
+def test_a_missing_primary_address_is_no_other_option(nft_node: Node, tmp_path) -> None:
+    nft_node.ip("addr", "add", "192.0.2.11/24", "dev", "lo")
+    items = [kubernetes_node("node1", addresses=[{"type": "InternalIP", "address": "192.0.2.11"}]),
+             *BEFORE["services"], *BEFORE["endpoint_slices"]]
+    (tmp_path / "cluster.json").write_text(json.dumps({"kind": "List", "items": items}))
+    arguments = {"cluster": str(tmp_path / "cluster.json"), "node_name": "node1", "mode": "nftables"}
+    result = nft_node.module(**arguments)
+    assert result.get("changed"), result
+    nft_node.exec("nft", "flush set ip kube-proxy nodeport-ips")
+    assert differences(nft_node, **arguments) == {"missing": {"count": 1, "names": ["nodeport-ips"]}}
 
 
 def test_another_version_is_the_cause(nft_node: Node) -> None:
