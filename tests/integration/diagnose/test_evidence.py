@@ -99,7 +99,8 @@ def test_the_pod_network_is_diagnosed_without_kube_proxy(start_cluster, module, 
         return {key for key, finding in alarms.items() if finding.severity in ("broken", "error")}
 
     cluster = start_cluster(CALICO, count=2)
-    everywhere(cluster, "nft flush ruleset; ip link add kube-dummy-if type bridge")
+    everywhere(cluster, "nft flush ruleset; ip link add kube-dummy-if type bridge; "
+                        "ip addr add 10.96.0.99/32 dev kube-dummy-if")
     assert cluster.connects("client1", "10.244.2.10", 8080) and not broken()
     cluster.run("node2", script)
     assert not cluster.connects("client1", "10.244.2.10", 8080, BRIEFLY)

@@ -101,7 +101,8 @@ def test_the_service_is_the_cause(hosts: Hosts) -> None:
      ("not translated (diverted)", "PREROUTING, rule 1: -g OTHER", "That agrees")),
     ("node1", "iptables-nft -t nat -F KUBE-SERVICES; iptables-nft -t nat -A PREROUTING -j ACCEPT",
      ("(not-delivered)", "That agrees")),
-    ("node1", "iptables-nft -t nat -F KUBE-SERVICES; ip link add kube-dummy-if type bridge",
+    ("node1", "iptables-nft -t nat -F KUBE-SERVICES; ip link add kube-dummy-if type bridge; "
+              "ip addr add 10.96.0.99/32 dev kube-dummy-if",
      ("but kube-router can", "(other-proxy)", "No. Real connections fail")),
     ("node1", "iptables-nft -t raw -I PREROUTING -j NOTRACK", ("table raw", "That agrees")),
     ("node1", "iptables-nft -t nat -I PREROUTING -j DNAT --to 10.244.2.20", ("not an endpoint", "That agrees")),

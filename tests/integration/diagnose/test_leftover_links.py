@@ -40,9 +40,10 @@ def test_unused_links_hide_no_outage(start_cluster, cni, kind):
 
 
 @pytest.mark.slow
-def test_an_unused_link_does_not_replace_kube_proxy(start_cluster):
+@pytest.mark.parametrize("link", ["cilium_host", "kube-dummy-if"])
+def test_an_unused_link_does_not_replace_kube_proxy(start_cluster, link):
     cluster = start_cluster(count=2)
-    cluster.run("node1", "ip link add cilium_host up type bridge; iptables -t nat -F; iptables -t nat -X")
+    cluster.run("node1", f"ip link add {link} up type bridge; iptables -t nat -F; iptables -t nat -X")
     assert not cluster.connects("client1", "10.96.0.2", seconds=0.1)
     states = {"node1": read_state(cluster.nodes["node1"])}
     assert audit_states(cluster.items, states, cluster.folder).hosts["node1"].verdict == "differs"

@@ -20,7 +20,7 @@ from .cilium import Cilium
 from .cni import Cni, CniSign, PodPool
 from .flannel import Flannel
 from .kube_ovn import KubeOvn
-from .kube_router import KubeRouter
+from .kube_router import KubeRouter, may_serve_services
 from .link_use import sign_of_links
 from .open_vswitch import OpenVswitch
 from .ovn_kubernetes import OvnKubernetes
@@ -85,7 +85,13 @@ def link_sign(cni: type[Cni], node: NodeState) -> CniSign:
 def without_leftovers(proxies: Iterable[OtherProgram], node: NodeState) -> list[OtherProgram]:
     """Return the proxies except those that are known only by the unused link of a CNI."""
     cnis = {cni.title: cni for cni in CNIS if cni.hidden_in}
-    return [proxy for proxy in proxies if proxy.name not in cnis or link_sign(cnis[proxy.name], node)]
+
+    def is_used(proxy: OtherProgram) -> bool:
+        if proxy.name == KubeRouter.title:
+            return may_serve_services(node)
+        return proxy.name not in cnis or bool(link_sign(cnis[proxy.name], node))
+
+    return list(filter(is_used, proxies))
 
 
 def hidden_dataplanes(node: NodeState) -> list[type[Cni]]:

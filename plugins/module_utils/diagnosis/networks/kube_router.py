@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+from ...node_state.state import NodeState
 from .cni import Cni
 
 
@@ -14,3 +15,11 @@ class KubeRouter(Cni):
     title = "kube-router"
     links = ("kube-bridge",)
     agents = ("kube-router",)
+
+
+def may_serve_services(node: NodeState) -> bool:
+    """Return False if the link of its proxy is known to have no cluster IP."""
+    by_link = node.link_addresses()
+    if "kube-dummy-if" not in by_link or not any(by_link.values()):
+        return True
+    return any(not address.startswith("fe80:") for address in by_link["kube-dummy-if"])
