@@ -20,7 +20,9 @@ from live.kube_proxy import Proxy, kube_proxy
 from support.audits import alarms, audit_live
 from support.builders import endpoint, endpoint_slice, service
 from support.cluster_api import cluster_api
+from support.pod_programs import ask
 from support.traces import trace_state
+from support.tunnel_cluster import HOST_GW, tunnel_cluster
 from support.waiting import wait_until
 from support.wired_node import BRIDGED, HOST, NODE, NODE2, OUTSIDE, POD_NETWORK, REMOTE, ROUTED, wired_node
 
@@ -167,3 +169,25 @@ def test_each_finding_about_the_switch_to_nftables_mode(cluster):
         assert one.exec("ipset", "save") == ""
         assert cluster.connect(OUTSIDE, FOREIGN, 6443)
         assert not audit_live(one, cluster.items)["changed"]
+
+
+def test_a_loss_gets_its_cause(tmp_path):
+    subprocess.run(["modprobe", "-a", "br_netfilter", "nf_conntrack", "ip_vs"], check=True)
+    with tunnel_cluster(tmp_path, HOST_GW, count=2) as cluster, cluster_api(
+            cluster.nodes["node1"], tmp_path / "pki") as api:
+        node = cluster.nodes["node1"]
+        cluster.run("node1", "nft flush ruleset")
+        api.replace(cluster.items)
+        with kube_proxy(node, Proxy(KUBERNETES, "ipvs"), tmp_path, "node1", clusterCIDR="10.244.0.0/16"):
+            wait_until(lambda: "-A KUBE-IPVS-FILTER" in node.saves()["ipv4"], "all is synced", 300)
+            assert cluster.connects("client1", "10.96.0.2")
+            word, text = ask(cluster)
+            assert word == "yes", text
+            cluster.run("server2", "iptables -A INPUT -p tcp -j DROP")
+            word, text = ask(cluster)
+            assert word == "no" and "in the pod 10.244.2.10, requests are dropped" in text, text
+            cluster.run("server2", "iptables -F")
+            cluster.run("node1", "ip route add 10.0.0.0/8 via 192.0.2.254 table 220; "
+                                 "ip rule add pref 219 to 10.244.2.0/24 lookup 220")
+            word, text = ask(cluster)
+            assert word == "no" and "because of the routing rule 219" in text, text

@@ -11,6 +11,7 @@ from __future__ import annotations
 LISTENER = "the listener"
 NETWORK_BETWEEN = "the network between the nodes"
 LARGE_PACKETS = "large packets"
+INSIDE_OF_PODS = "the rules and routes inside the pods on {node}"
 #: For a source and for a destination outside the cluster.
 CLIENT_NETWORK = "the network between the client and {node}"
 BEHIND_NODE = "everything behind {node}"

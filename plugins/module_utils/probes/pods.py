@@ -10,6 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from typing import NamedTuple, TypeVar
 
+from ..netfilter.errors import NetfilterError
 from ..netfilter.kernel.backend import legacy_tables
 from ..netfilter.kernel.interfaces import local_addresses
 from ..netfilter.kernel.namespaces import run_in
@@ -64,12 +65,20 @@ def find_pods(networks: Sequence[str], cleanup: ExitStack, uids: Mapping[str, st
     uids = uids or {}
     namespaces = find_namespaces(lambda address: contains(ranges[family_in(address)], address_number(address)), uids,
                                  cleanup)
+    descriptors = {namespace.descriptor for namespace in namespaces.values()}
+    with_rules = set(filter(_may_have_rules, descriptors))
     # A connection from an abandoned sandbox says nothing about the Pod that should have its address.
-    sources = [Source(address, namespace.descriptor, run_in(namespace.descriptor, _has_own_rules), namespace.pid)
+    sources = [Source(address, namespace.descriptor, namespace.descriptor in with_rules, namespace.pid)
                for address, namespace in namespaces.items() if not (namespace.is_abandoned and address in uids)]
     # Other nodes begin with the lowest address. Their echo requests would change the segment size of the same pair.
     return sorted(sources, key=lambda source: (source.has_own_rules, namespaces[source.address].is_abandoned,
                                                -address_number(source.address)))
+
+
+def _may_have_rules(namespace: int) -> bool:
+    with suppress(NetfilterError, OSError):
+        return run_in(namespace, _has_own_rules)
+    return True
 
 
 def _has_own_rules() -> bool:

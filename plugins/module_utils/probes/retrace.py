@@ -9,24 +9,23 @@ import socket
 from collections.abc import Mapping, Sequence
 from contextlib import ExitStack, suppress
 from copy import copy
-from ipaddress import ip_address, ip_network
 
 from ..diagnosis.cause import Status
 from ..diagnosis.checks.pod_routes import POD_ROUTE, ROUTING_RULE
 from ..diagnosis.drops import NO_ROUTE
 from ..diagnosis.judge import judge
 from ..netfilter.errors import NetfilterError
-from ..netfilter.kernel.routes import MAIN_TABLE, PAIRS, Route, table_name
+from ..netfilter.kernel.routes import MAIN_TABLE, PAIRS, Route
 from ..netfilter.kernel.rtnetlink import read_network
 from ..node_state.from_capture import CapturedState
 from ..node_state.inside_pods import capture_pod
-from ..node_state.parts.neighbours import NEIGHBOURS
+from ..node_state.parts.neighbours import FDB, NEIGHBOURS
 from ..node_state.parts.network import NETWORK
 from ..trace.evaluate.connection import Exchange, connect, with_interfaces
 from ..trace.evaluate.rule_set import RuleSet
 from ..trace.model.packets import INVALID, Branch, Packets
 from ..trace.model.ranges import single
-from ..trace.model.routing import Routing
+from ..trace.model.routing import Routing, describe_route
 from ..trace.model.values import network_ranges
 from .model import REQUEST, TCP, UDP, Connection, Expectation, LossCause, LostPacket, Prediction, family_in
 from .pods import find_pods
@@ -44,25 +43,14 @@ def retrace(packets: Sequence[LostPacket], of_node: Predictor, uids: Mapping[str
         connection = Connection(lost.first.source, lost.first.destination, lost.first.destination_port, lost.protocol)
         prediction = Prediction(connection, Expectation.OPEN, "the state could not be evaluated")
         if predictor := predictors.get(lost.first.pod):
-            with suppress(NetfilterError):
-                prediction = _Retrace(lost, connection, predictor).prediction()
+            with suppress(NetfilterError, OSError):
+                prediction = _Retrace(lost, connection, predictor).prediction(uids)
         predictions.append(prediction)
     return predictions
 
 
-def describe_route(route: Route) -> str:
-    """Return a route as ``ip route`` shows it."""
-    words = ["default" if route.network.endswith("/0") else route.network]
-    if route.gateway:
-        words += ["via", route.gateway]
-    words += ["dev", *route.interfaces[:1]]
-    if route.table != MAIN_TABLE:
-        words += ["table", table_name(route.table)]
-    return f"the route `{' '.join(words)}`"
-
-
 class _Retrace:
-    """One lost packet at its place. All methods raise ``NetfilterError``."""
+    """One lost packet at its place. All methods raise ``NetfilterError`` and ``OSError``."""
 
     def __init__(self, lost: LostPacket, connection: Connection, predictor: Predictor) -> None:
         self._lost, self._connection, self._predictor = lost, connection, predictor
@@ -72,10 +60,12 @@ class _Retrace:
         #: How many packets of the connection have passed this place before the lost one.
         self._passed = int(lost.first.kind != lost.last.kind)
 
-    def prediction(self) -> Prediction:
+    def prediction(self, uids: Mapping[str, str]) -> Prediction:
         """Return the result for :func:`retrace`."""
-        rules = self._with_ports_of_pods(self._exchanges(self._rules))
-        exchanges = self._exchanges(rules)
+        rules, exchanges = self._rules, self._exchanges(self._rules)
+        if any(link.master and link.kind in PAIRS for link in self._network.links.values()):
+            rules = self._with_ports_of_pods(exchanges, uids)
+            exchanges = self._exchanges(rules)
         return self._predictor.predict(self._connection, True, self._link)._replace(
             cause=self._cause(exchanges), next_links=self._next_links(rules, exchanges))
 
@@ -95,10 +85,20 @@ class _Retrace:
         if len(names) != 1 or not rules.routing:
             return ()
         link = names.pop()
-        if link in self._network.links and self._network.links[link].kind == "vxlan":
-            return link, self._network.links[link].lower
-        below = rules.routing.stack.below(link)
+        is_tunnel = link in self._network.links and self._network.links[link].kind == "vxlan"
+        below = self._outer_links(link) if is_tunnel else rules.routing.stack.below(link)
         return (link, *below) if len(below) == 1 else (link,)
+
+    def _outer_links(self, tunnel: str) -> list[str]:
+        """Return the links to the peers of a VXLAN. Its own ``dev`` does not bind the entries of the FDB."""
+        entries = [entry for entry in self._predictor.node.read(FDB) if entry.interface == tunnel and entry.destination]
+        if not entries:
+            return []
+        routing = Routing(self._network, family_in(entries[0].destination))
+        names = {entry.via for entry in entries if entry.via}
+        names.update(name for entry in entries if not entry.via
+                     for name in routing.route_to(network_ranges(entry.destination)).interfaces)
+        return [] if routing.has_selectors else sorted(names)
 
     def _with_addresses(self, name: str) -> str:
         """Return the link on which IP gets the packets of a port; empty if a VLAN above it may get them."""
@@ -110,12 +110,12 @@ class _Retrace:
         has_address = any(not address.startswith("fe80:") for address in links[name].addresses)
         return name if has_address or all(link.lower != name for link in links.values()) else ""
 
-    def _with_ports_of_pods(self, exchanges: Sequence[Exchange]) -> RuleSet:
+    def _with_ports_of_pods(self, exchanges: Sequence[Exchange], uids: Mapping[str, str]) -> RuleSet:
         """Return the rules with only those pods on a bridge that are ends of the connection. Routes name no port."""
         ends = {self._rules.address_text(exchange.request.branch.packets.destination[0]) for exchange in exchanges}
         with ExitStack() as cleanup:
-            indexes = {link.peer_index for pod in find_pods(sorted({self._connection.source, *ends} - {""}), cleanup)
-                       for link in pod.run(read_network)["links"].values()}
+            pods = find_pods(sorted({self._connection.source, *ends} - {""}), cleanup, uids)
+            indexes = {link.peer_index for pod in pods for link in pod.run(read_network)["links"].values()}
         seen, rules = (self._lost.first.link, self._lost.last.link), copy(self._rules)
         bridges = {link.master for link in self._network.links.values() if link.master and link.ifindex in indexes}
         links = {name: link for name, link in self._network.links.items()
@@ -167,10 +167,10 @@ class _Retrace:
         for exchange in exchanges:
             route = _route_of(exchange, self._passed)
             if route and any(last.link in (name, *routing.stack.below(name)) for name in route.interfaces):
-                return self._judge_route(route)
+                return self._judge_route(routing, route)
         return None
 
-    def _judge_route(self, route: Route) -> LossCause | None:
+    def _judge_route(self, routing: Routing, route: Route) -> LossCause | None:
         last, is_stray = self._lost.last, self._lost.is_stray
         text = f"packets for {last.destination} take {describe_route(route)}"
         if route.table != MAIN_TABLE:
@@ -178,7 +178,7 @@ class _Retrace:
                           if rule["table"] == route.table]
             return LossCause(ROUTING_RULE.name, f"{text}, because of the routing rule {' or '.join(priorities[:3])}",
                              "Add an earlier routing rule (ip rule) that looks up this destination in the main table",
-                             is_certain=is_stray and self._hides_main_route(route))
+                             is_certain=is_stray and routing.hides_main_route(route, network_ranges(last.destination)))
         if not is_stray:
             return None
         if last.pod:
@@ -188,13 +188,6 @@ class _Retrace:
                          "Check why the CNI or its routing daemon has added no route to these pods. If this route is "
                          "meant for them, check the routes and filters of its next hop",
                          is_certain=route.network.endswith("/0"))
-
-    def _hides_main_route(self, route: Route) -> bool:
-        """Return whether the main table has a more specific route. Some CNIs have their own in another table."""
-        destination, length = ip_address(self._lost.last.destination), ip_network(route.network).prefixlen
-        networks = (ip_network(other.network) for other in self._network.routes[self._rules.family]
-                    if other.table == MAIN_TABLE)
-        return any(destination in network and network.prefixlen > length for network in networks)
 
 
 def _trace(rules: RuleSet, packets: Packets) -> list[Exchange]:

@@ -5,7 +5,14 @@
 
 from __future__ import annotations
 
+from contextlib import ExitStack
+from pathlib import Path
+
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel import pod_namespaces
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.namespaces import run_in
+from ansible_collections.metal.nodenet.plugins.module_utils.probes import pods
+from support.explain import explain, read_state
 from support.node import node
 from support.pod_programs import add_pod, ask, run_program
 from support.tunnel_cluster import CALICO, FLANNEL
@@ -53,6 +60,49 @@ def test_an_abandoned_sandbox_is_not_the_pod(cluster, address, has_cgroup, part)
     run_program(cluster, "server1")
     assert cluster.connects("client1", "10.96.0.2")
     check_both(cluster, "no", part)
+
+
+def on_node(node, action):
+    with Path("/run/netns", node.name).open("rb") as namespace, ExitStack() as cleanup:
+        return run_in(namespace.fileno(), lambda: action(cleanup))
+
+
+@pytest.mark.parametrize("doubt", ["unknown listeners", "late program"])
+def test_a_sandbox_is_abandoned_only_on_evidence(cluster, monkeypatch, doubt):
+    def is_abandoned(cleanup):
+        return pod_namespaces.find_namespaces(bool, {}, cleanup)["10.244.1.20"].is_abandoned
+
+    def start_and_search(*arguments, search=pod_namespaces.in_pods):
+        run_program(cluster, "client1")
+        return search(*arguments)
+
+    run_program(cluster, "server1")
+    assert on_node(cluster.nodes["node1"], is_abandoned)
+    if doubt == "late program":
+        monkeypatch.setattr(pod_namespaces, "in_pods", start_and_search)
+    else:
+        monkeypatch.setattr(pod_namespaces, "node_listeners", lambda: None)
+    assert not on_node(cluster.nodes["node1"], is_abandoned)
+
+
+def test_a_pod_whose_rules_cannot_be_read_may_have_some(cluster, monkeypatch):
+    def refuse():
+        raise PermissionError
+
+    monkeypatch.setattr(pods, "nft_tables", refuse)
+    [source] = on_node(cluster.nodes["node1"], lambda cleanup: pods.find_pods(["10.244.1.20"], cleanup))
+    assert source.has_own_rules
+
+
+def test_a_yes_names_the_pods_that_were_not_read(cluster):
+    states = {name: read_state(host) for name, host in cluster.nodes.items()}
+    for source, destination, nodes in (("10.244.1.20", "default/web2", ["node[1-2]"]),
+                                       ("192.0.2.11", "default/web2", ["node2"]),
+                                       ("192.0.2.11", "192.0.2.254:80", [])):
+        answer = explain(cluster.items, states.get, source, destination)
+        assert answer.word == "yes"
+        assert [text.split()[-1] for text in answer.unchecked if "inside the pods" in text] == nodes
+    assert "inside the pods" not in ask(cluster, with_packets=False)[1]
 
 
 def test_two_pods_with_one_address_get_no_yes(cluster):

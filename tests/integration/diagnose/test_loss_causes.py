@@ -111,6 +111,42 @@ def test_a_queue_that_also_drops_arp(cluster):
     assert word == "no" and "the queue pfifo on vethserver2" in text, text
 
 
+@pytest.mark.parametrize(("link", "cause"), [("vpn0", "an IPsec policy blocks"), ("eth0", "the queue pfifo on eth0")])
+def test_the_routes_choose_the_link_below_a_tunnel(start_cluster, link, cause):
+    cluster = start_cluster(count=2, vpn=True)
+    cluster.run("node1", "ip route add 198.51.100.12 via 192.0.2.12")
+    cluster.run("node2", "ip route add 198.51.100.11 via 192.0.2.11")
+    cluster.run("node1", "tc qdisc add dev vpn0 root pfifo limit 0; "
+                         "ip neigh add 198.51.100.7 dev vpn0 lladdr 02:00:00:00:00:07")
+    cluster.start("node1", sys.executable, "-Sc", NOISE, "198.51.100.7", "50")
+    assert cluster.connects("client1", "10.96.0.2")
+    cluster.run("node1", "ip xfrm policy add dst 10.244.2.10 dir out action block" if link == "vpn0" else
+                "tc qdisc add dev eth0 root pfifo limit 0; ip neigh flush dev eth0")
+    paths = follow(cluster, [Connection("10.244.1.20", "10.96.0.2", 80)] * COPIES)
+    assert paths and all(cause in path.loss.cause.text for path in paths), paths[0].loss
+
+
+@pytest.mark.parametrize(("host", "script", "cause"), [
+    ("node2", "iptables -I FORWARD -d 10.244.2.10 -j DROP", "-d 10.244.2.10/32 -j DROP"),
+    ("node1", "ip xfrm policy add dst 10.244.2.10 dir out action block", "an IPsec policy blocks"),
+    # No sighting has the old endpoint, and the present rules pass the connection.
+    ("node1", "iptables -I FORWARD -d 10.244.2.10 -j DROP", None)])
+def test_the_endpoint_is_replaced_between_a_loss_and_its_trace(cluster, host, script, cause):
+    cluster.run(host, script)
+    pursuit = Pursuit([("node1", Connection("10.244.1.20", "10.96.0.2", 80))] * COPIES, cluster.nodes, {},
+                      ["10.244.2.10"])
+    pursuit.expects_loss = True
+    for _round in ("watch", "send"):
+        requests = pursuit.next_requests()
+        pursuit.receive({name: run_request(cluster.nodes[name], request) for name, request in requests.items()})
+    for name in cluster.nodes:
+        cluster.run(name, "iptables-nft-save -t nat | sed s/10.244.2.10/10.244.1.10/g | iptables-nft-restore")
+    assert cluster.connects("client1", "10.96.0.2")
+    [(place, node, named)] = {(*path.loss[:2], path.loss.cause) for path in run_pursuit(pursuit, cluster.nodes)}
+    assert (place, node) == ("in node", host)
+    assert cause in named.text if cause else named is None
+
+
 def test_a_program_that_accepts_no_connection(cluster):
     listener = cluster.stack.enter_context(cluster.hosts["server2"].listen("10.244.2.10", 9000))
     listener.listen(0)

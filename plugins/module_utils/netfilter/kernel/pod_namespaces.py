@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ..errors import NetfilterError
 from .listeners import node_listeners
-from .namespaces import in_pods, pids_by_namespace, pod_uid
+from .namespaces import in_pods, pids_by_namespace, pod_uid, run_in
 
 
 class PodNamespace(NamedTuple):
@@ -35,19 +35,27 @@ def find_namespaces(is_wanted: Callable[[str], bool], uids: Mapping[str, str],
 
     ``uids``: those of the Pods, by address. ``cleanup`` closes the namespaces.
     """
-    pids, holders = pids_by_namespace(), dict[str, list[PodNamespace]]()
+    holders = dict[str, list[PodNamespace]]()
+    kept: list[tuple[int, list[str]]] = []
 
-    def visit(namespace: int, addresses: list[str]) -> bool:
-        own = pids.get(os.fstat(namespace).st_ino, [])
+    def visit(namespace: int, addresses: list[str]) -> int:
         if wanted := list(filter(is_wanted, addresses)):
-            holder = PodNamespace(os.dup(namespace), *_program(own), True, not own and not node_listeners())
-            cleanup.callback(os.close, holder.descriptor)
-            for address in wanted:
-                holders.setdefault(address, []).append(holder)
-        return bool(own)
+            descriptor = os.dup(namespace)
+            cleanup.callback(os.close, descriptor)
+            kept.append((descriptor, wanted))
+        return os.fstat(namespace).st_ino
 
     try:
-        sees_processes = any(in_pods(bool, visit))
+        inodes = in_pods(bool, visit)
+        # In the other order, a pod that starts in between would have no process.
+        pids = pids_by_namespace()
+        sees_processes = any(inode in pids for inode in inodes)
+        for descriptor, wanted in kept:
+            own = pids.get(os.fstat(descriptor).st_ino, [])
+            is_abandoned = not own and run_in(descriptor, node_listeners) == []
+            holder = PodNamespace(descriptor, *_program(own), True, is_abandoned)
+            for address in wanted:
+                holders.setdefault(address, []).append(holder)
         pids.pop(os.stat("/proc/thread-self/ns/net").st_ino, None)
     except OSError as error:
         raise NetfilterError(f"the pods of the node could not be found: {error.strerror or error}") from None

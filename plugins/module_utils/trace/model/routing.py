@@ -83,6 +83,17 @@ class _Table:
                 yield matching._replace(route=route)
 
 
+def describe_route(route: Route) -> str:
+    """Return a route as ``ip route`` shows it."""
+    words = ["default" if route.network.endswith("/0") else route.network]
+    if route.gateway:
+        words += ["via", route.gateway]
+    words += ["dev", *route.interfaces[:1]]
+    if route.table != MAIN_TABLE:
+        words += ["table", table_name(route.table)]
+    return f"the route `{' '.join(words)}`"
+
+
 def _length(route: Route) -> int:
     return int(route.network.partition("/")[2])
 
@@ -165,15 +176,24 @@ class Routing:
         none = single(0)
         return self.look_up(Branch(Packets(none, address, none, none, none, none, NO_INTERFACE)))[-1].route or NO_ROUTE
 
+    def _main_route(self, address: Ranges) -> Route | None:
+        """Return the route of the main table to an address, unless that is the default route."""
+        none = single(0)
+        *_selected, usual = self._table(MAIN_TABLE, 0).look_up(Branch(Packets(none, address, none, none, none, none)))
+        return usual.route if usual.route and usual.route.type == UNICAST else None
+
+    def hides_main_route(self, route: Route, address: Ranges) -> bool:
+        """Return whether the main table has a more specific route. Some CNIs have their own in another table."""
+        usual = self._main_route(address)
+        return usual is not None and _length(usual) > _length(route)
+
     def overriding_rule(self, address: Ranges) -> str:
         """Return a text if a routing rule keeps the main table's own route to an address from being used."""
-        route, none = self.route_to(address), single(0)
-        *_selected, usual = self._table(MAIN_TABLE, 0).look_up(Branch(Packets(none, address, none, none, none, none)))
-        if route.table == MAIN_TABLE or not usual.route or usual.route.type != UNICAST:
+        route = self.route_to(address)
+        if route.table == MAIN_TABLE or not self._main_route(address):
             return ""
-        way = f"via {route.gateway}" if route.gateway else f"dev {', '.join(route.interfaces)}"
-        return (f"a routing rule (ip rule) selects the route `{route.network} {way} table {table_name(route.table)}` "
-                "for pods, instead of their route in the main table")
+        return (f"a routing rule (ip rule) selects {describe_route(route)} for pods, instead of their route in the "
+                "main table")
 
     def local_networks(self) -> list[Route]:
         """Return the routes that make a whole network local, such as ``ip route add local 192.0.2.0/24 dev lo``."""

@@ -77,6 +77,12 @@ def cause_text(loss: Loss) -> str:
     return text if loss.cause.is_certain else f"a possible cause is that {text}"
 
 
+def loss_with_cause(loss: Loss, prediction: str = "") -> str:
+    """Return the place of a loss with its cause, or else with what its node has predicted."""
+    reason = cause_text(loss) or prediction
+    return f"{loss_text(loss)}. On {loss.node}, {reason}" if reason else loss_text(loss)
+
+
 def refutes_mtu(loss: Loss) -> bool:
     """Return whether large packets are shown to be lost for another reason than an MTU."""
     return bool(loss.cause and loss.cause.counter and loss.cause.counter not in OF_MTU)

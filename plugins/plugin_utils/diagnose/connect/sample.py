@@ -11,7 +11,7 @@ from typing import NamedTuple
 
 from ....module_utils.kube_proxy.objects.cluster import Node
 from ....module_utils.probes.model import DNS, LOST, Connection
-from .judge import cause_text, fix_of, judge_loss, loss_text, refutes_mtu
+from .judge import cause_text, fix_of, judge_loss, loss_with_cause, refutes_mtu
 from .measurement import PlacedLoss, Result
 from .observed import Loss, ObservedPath, Place, step_lines
 from .pursuit import COPIES, Pursuit
@@ -84,5 +84,4 @@ def _detail(loss: Loss) -> str:
     # Without the other node, one cause is one finding.
     if loss.certain_cause and loss.place == Place.BETWEEN:
         return f"on {loss.node}, {cause_text(loss)}"
-    reason = cause_text(loss) or (loss.prediction.reason if loss.prediction and loss.place == Place.IN_NODE else "")
-    return f"{loss_text(loss)}. On {loss.node}, {reason}" if reason else loss_text(loss)
+    return loss_with_cause(loss, loss.prediction.reason if loss.prediction and loss.place == Place.IN_NODE else "")

@@ -127,6 +127,8 @@ class _Passage:
         if is_for_pod and only(packets.source) is not None:
             end = step_in_pod(self._question, self._view, address_in(self._view, packets.destination),
                               packets._replace(source_port=single(CLIENT_PORT), state=NEW), is_source=False)
+        if _leaves_cluster(hop):
+            end = end._replace(unchecked=())
         way = self._leave(hop, [*start.causes, *end.causes, *causes])
         return way._replace(visit=way.visit._replace(
             coverage={**way.visit.coverage, **dict.fromkeys([*start.unchecked, *end.unchecked], False)},

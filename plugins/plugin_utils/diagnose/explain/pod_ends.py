@@ -14,6 +14,7 @@ from ....module_utils.diagnosis.cause import UNCERTAIN, Cause, Status
 from ....module_utils.diagnosis.checks.address_conflicts import ADDRESS_CONFLICT
 from ....module_utils.diagnosis.checks.listeners import NOT_LISTENING
 from ....module_utils.diagnosis.checks.pod_routes import POD_ROUTE
+from ....module_utils.diagnosis.coverage import INSIDE_OF_PODS
 from ....module_utils.diagnosis.drops import NO_ROUTE
 from ....module_utils.diagnosis.frontends import OUTSIDE_HOST
 from ....module_utils.diagnosis.judge import judge
@@ -25,11 +26,11 @@ from ....module_utils.node_state.inside_pods import INSIDE_PODS, InsidePod
 from ....module_utils.node_state.parts.listeners import NODE_LISTENERS, POD_SOCKETS
 from ....module_utils.node_state.parts.neighbours import NEIGHBOURS
 from ....module_utils.node_state.parts.network import NETWORK
-from ....module_utils.probes.retrace import describe_route
 from ....module_utils.trace.evaluate.connection import Exchange, connect, sender, with_interfaces
 from ....module_utils.trace.evaluate.path import End
 from ....module_utils.trace.model.packets import Branch, Packets
 from ....module_utils.trace.model.ranges import ANY, contains, interface_names, only, single
+from ....module_utils.trace.model.routing import describe_route
 from ....module_utils.trace.model.rules import UNKNOWN
 from ....module_utils.trace.model.values import address_number
 from .question import Question
@@ -60,9 +61,11 @@ class PodStep(NamedTuple):
 
 
 def step_in_pod(question: Question, view: NodeView, address: str, request: Packets, is_source: bool) -> PodStep:
-    """Return what the pod with an address does with a request and its reply; nothing if it was not read."""
+    """Return what the pod with an address does with a request and its reply."""
     inside, pod = view.state.read(INSIDE_PODS).get(address), question.pod_with(address)
-    title, step = f"the pod {pod.title if pod else address}", PodStep()
+    title, step = f"the pod {pod.title if pod else address}", PodStep(unchecked=[INSIDE_OF_PODS])
+    if not inside and contains(view.rules.local, address_number(address)):
+        return PodStep()
     if inside and not (pod and pod.runtime_class):
         step = PodStep(unchecked=[f"the rules and routes in {title}"])
         with suppress(NetfilterError):

@@ -121,7 +121,7 @@ class Proof:
                    if any(path.status == Status.WORKS for path in paths)}
         subjects = set()
         if len(targets) <= 1 or targets <= {endpoint.target for endpoint in self.working}:
-            subjects = {coverage.LISTENER, coverage.NETWORK_BETWEEN, coverage.BEHIND_NODE}
+            subjects = {coverage.LISTENER, coverage.NETWORK_BETWEEN, coverage.BEHIND_NODE, coverage.INSIDE_OF_PODS}
         if targets and self._pass_large_packets(targets):
             subjects.add(coverage.LARGE_PACKETS)
         return subjects

@@ -14,7 +14,7 @@ from ....module_utils.finding import BROKEN, Code, Finding
 from ....module_utils.probes.counter_names import BEYOND_MODEL
 from ....module_utils.probes.model import AttemptOutcome, LossCause
 from ....module_utils.reconcile.drift import NOT_DELIVERED, NOT_MASQUERADED
-from ..connect.judge import cause_text, fix_of, judge_connection, loss_text
+from ..connect.judge import cause_text, fix_of, judge_connection, loss_text, loss_with_cause
 from ..connect.measurement import Result
 from ..connect.observed import Loss, ObservedPath, Place, step_lines
 from .paths import Path
@@ -76,11 +76,8 @@ class Watched:
 
     def findings(self, subject: str) -> dict[Finding, set[str]]:
         """Return a finding for each place, with its nodes."""
-        findings = {}
-        for loss in self.by_loss:
-            text = f"{loss_text(loss)}. On {loss.node}, {cause_text(loss)}" if loss.cause else loss_text(loss)
-            findings[PACKET_LOST.finding(text, [subject])._replace(fix=fix_of(loss))] = set(filter(None, loss.nodes))
-        return findings
+        return {PACKET_LOST.finding(loss_with_cause(loss), [subject])._replace(fix=fix_of(loss)):
+                set(filter(None, loss.nodes)) for loss in self.by_loss}
 
     def lines(self) -> Iterator[tuple[str, str]]:
         """Yield the steps and the place of each loss. Without a loss, yield the steps of one connection."""
