@@ -23,6 +23,7 @@ from playwright.sync_api import sync_playwright
 sys.path.insert(0, str(Path(__file__).resolve().parents[1]))
 
 from support.builders import endpoint, endpoint_slice, service
+from support.change_window import POOL, Window
 from support.fleet import TOP, Fleet
 from support.node import node
 from support.playbooks import PlaybookRun
@@ -47,7 +48,7 @@ def main(arguments: list[str]) -> int:
     for source in sorted(IMAGES.glob("*.dot")):
         subprocess.run(["dot", "-Tsvg", "-o", str(source.with_suffix(".svg")), str(source)], check=True)
     if not arguments:
-        for scene in (_wrong_rule, _firewall, _lost_tunnel, _switch):
+        for scene in (_wrong_rule, _three_jobs, _firewall, _kernel_settings, _lost_tunnel, _switch):
             with ExitStack() as cleanup:
                 folder = Path(cleanup.enter_context(TemporaryDirectory(prefix="nodenet-")))
                 scene(folder, cleanup)
@@ -65,9 +66,16 @@ def _wrong_rule(folder: Path, cleanup: ExitStack) -> None:
                              "--to-destination", "10.244.1.19:8080")
     _print_result(fleet.playbook("plan").ok())
     print((folder / ".nodenet/plan.md").read_text(encoding="utf-8"))
-    _screenshot(folder / ".nodenet/plan.html", "plan", "#traffic", "#traffic")
     _print_result(fleet.playbook("apply", nodenet_plan=".nodenet/plan.json").ok())
     _print_result(fleet.playbook("nftables_readiness"))
+
+
+def _three_jobs(folder: Path, cleanup: ExitStack) -> None:
+    """One plan moves a floating IP, adds a pool and blocks two ranges."""
+    Window(cleanup, folder, "iptables").plan(
+        ["node2"], calico_nat_masq_pools=[POOL, {"cidr": "10.245.0.0/16", "masquerade": True}],
+        calico_nat_service_loop_block_cidrs=["10.96.0.0/12", "203.0.113.0/24"])
+    _screenshot(folder / ".nodenet/plan.html", "plan", "h1", "#traffic details")
 
 
 def _flannel(folder: Path, cleanup: ExitStack) -> tuple[TunnelCluster, Fleet]:
@@ -98,10 +106,18 @@ def _firewall(folder: Path, cleanup: ExitStack) -> None:
     cluster.run("node3", f"iptables -t nat -F {jump.split()[-1]}")
     _print_result(fleet.playbook("verify").failed("1 broken"))
     _screenshot(folder / ".nodenet/verify.html", "verify", "#causes", "#matrix")
-    _print_result(_explain(fleet, "default/ingress", False).failed("Not always"))
     _print_result(_explain(fleet, "default/web2", True).failed("within node2"))
     cluster.run("node2", "iptables -D FORWARD -d 10.244.2.0/24 -j DROP")
     _print_result(_explain(fleet, "default/web2", True).ok())
+
+
+def _kernel_settings(folder: Path, cleanup: ExitStack) -> None:
+    """node2 does not forward. Then it does, but an IPsec policy blocks traffic to its pods."""
+    cluster, fleet = _flannel(folder, cleanup)
+    cluster.run("node2", "sysctl -qw net.ipv4.ip_forward=0")
+    _print_result(_explain(fleet, "default/ingress", False).failed("Not always"))
+    cluster.run("node2", "sysctl -qw net.ipv4.ip_forward=1; ip xfrm policy add dst 10.244.2.0/24 dir fwd action block")
+    _print_result(_explain(fleet, "default/web2", True).failed("XfrmInPolBlock"))
 
 
 def _lost_tunnel(folder: Path, cleanup: ExitStack) -> None:

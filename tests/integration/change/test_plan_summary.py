@@ -1,9 +1,6 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-# Copyright (c) 2026 the metal.nodenet authors
-# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
-# SPDX-License-Identifier: GPL-3.0-or-later
 """A plan begins with one line for each change across the fleet, and its effects have an operator's words."""
 
 from __future__ import annotations
@@ -12,19 +9,15 @@ import re
 from contextlib import ExitStack
 
 import pytest
-import yaml
 from ansible_collections.metal.nodenet.plugins.modules import calico_masq, service_loop_block
 from ansible_collections.metal.nodenet.plugins.plugin_utils.change.report.fleet import read_fleet
 from support.builders import endpoint_slice, service
-from support.fleet import Fleet, cluster
+from support.change_window import FLOATING, POOL, Window
 from support.node import node
 from support.reports import record
 
-NAMES = ("node1", "node2", "node3")
 PROXY = {"detect_local": {"cidrs": ["10.244.0.0/16"]}, "node_name": "node1", "families": ["ipv4"],
          "nodeport_addresses": ["0.0.0.0/0"]}
-POOL = {"cidr": "10.244.0.0/16", "masquerade": True}
-FLOATING = "198.51.100.10"
 
 
 @pytest.fixture
@@ -110,38 +103,6 @@ def test_a_new_service_without_endpoints_loses_nothing(host, tmp_path):
     planned = run(host, check=True, **PROXY, services=[service()], endpoint_slices=[])
     assert summary(tmp_path, planned) == [
         ("default/web:http: connections to 10.96.0.10:80 are rejected on node1", False)]
-
-
-class Window:
-    """Three nodes with rules, of which the first has a floating IP."""
-
-    def __init__(self, stack, folder, kind):
-        nodes = {name: stack.enter_context(node()) for name in NAMES}
-        for number, host in enumerate(nodes.values(), 11):
-            host.add_interface("eth0", [f"192.0.2.{number}/24"])
-        self.fleet = Fleet(folder, nodes)
-        self.fleet.write("cluster.json", cluster(["10.244.1.5"], services=3, nodes=NAMES))
-        self._common = {
-            "nodenet_cluster_file": "cluster.json", "node_calico_nat": True, "node_families": ["ipv4"],
-            "node_prerequisites": False, "node_persistence": False, "nodenet_commit_confirm": False,
-            "kube_nat_detect_local": {"cidrs": [POOL["cidr"]]}, "kube_nat_mode": kind, "calico_nat_dataplane": kind,
-            "calico_nat_host_ips": False, "calico_nat_masq_pools": [POOL], "calico_nat_service_loop_block_cidrs": []}
-        self.set(["node1"])
-        self.fleet.playbook("apply").ok()
-
-    def set(self, floating_hosts, **variables):
-        self.fleet.set_variables(**{**self._common, **variables})
-        inventory = yaml.safe_load((self.fleet.folder / "inventory.yml").read_text())
-        for name, values in inventory["all"]["children"]["nodes"]["hosts"].items():
-            mapping = {"external": FLOATING, "internal": f"10.244.{name[-1]}.10"}
-            values["calico_nat_floating_ip_mappings"] = [mapping] if name in floating_hosts else []
-        self.fleet.write("inventory.yml", inventory)
-
-    def plan(self, floating_hosts, **variables):
-        self.set(floating_hosts, **variables)
-        self.output = self.fleet.playbook("plan").ok().text
-        return [(f"{line['text']}. {line['warning']}".rstrip(". "), line["loss"])
-                for line in self.fleet.read(".nodenet/plan.json")["changes"]]
 
 
 @pytest.fixture(params=["iptables", "nftables"])
