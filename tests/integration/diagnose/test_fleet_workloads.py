@@ -96,7 +96,10 @@ def test_kinds_that_are_forbidden_are_one_note(site, api):
     fleet = fleet_of(site, api)
     run = fleet.playbook("verify").ok()
     findings = fleet.read(".nodenet/verify.json")["findings"]
-    assert {finding["severity"] for finding in findings} == {"note"} and "WARNING" not in run.text
+    assert {finding["severity"] for finding in findings} == {"note"}
+    # The server of this test gets its token over plain HTTP.
+    [warning] = [line for line in run.text.splitlines() if "WARNING" in line]
+    assert "has no TLS" in warning
     [note] = [finding for finding in findings if finding["code"] == "not-diagnosed"]
     assert note["evidence"].endswith("verb list for these resources of the API: namespaces, pods")
 
