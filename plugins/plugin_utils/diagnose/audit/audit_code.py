@@ -42,7 +42,7 @@ def _arguments(request: AuditRequest, compression: str) -> dict[str, Any]:
 def sources_of(names: Iterable[str]) -> dict[str, str]:
     """Return the files of these modules and of all that they can import, by the path below ``module_utils``.
 
-    Comments, docstrings, the types in signatures and most blanks are left out. All lines keep their numbers.
+    Comments, docstrings, types and most blanks are left out. All lines keep their numbers.
     """
     sources: dict[str, str] = {}
     waiting, seen = set(names), {""}
@@ -81,6 +81,7 @@ def _imports(path: str, statements: Iterable[ast.AST]) -> Iterator[str]:
 def _without_comments(source: str, statements: Sequence[ast.AST]) -> str:
     lines = source.split("\n")
     _remove_types(lines, statements)
+    _shorten_fields(lines, statements)
     for statement in statements:
         if isinstance(statement, (ast.Module, ast.ClassDef, ast.FunctionDef)) and ast.get_docstring(statement, False):
             docstring = statement.body[0]
@@ -91,7 +92,7 @@ def _without_comments(source: str, statements: Sequence[ast.AST]) -> str:
 
 
 def _remove_types(lines: list[str], statements: Sequence[ast.AST]) -> None:
-    """Remove the annotations of arguments and results. Those of fields define dataclasses, so they stay."""
+    """Remove the annotations of arguments and results."""
     functions = [node for node in statements if isinstance(node, ast.FunctionDef)]
     types = [*(node.annotation for function in functions for node in ast.iter_child_nodes(function.args)
                if isinstance(node, ast.arg)), *(function.returns for function in functions)]
@@ -101,3 +102,11 @@ def _remove_types(lines: list[str], statements: Sequence[ast.AST]) -> None:
         before = line[:node.col_offset]
         if node.lineno == node.end_lineno and line.isascii() and before.endswith((": ", " -> ")):
             lines[node.lineno - 1] = before.removesuffix(": ").removesuffix(" -> ") + line[node.end_col_offset:]
+
+
+def _shorten_fields(lines: list[str], statements: Sequence[ast.AST]) -> None:
+    """Replace the types of fields and variables by ``_``. A dataclass needs one, but looks only for ``ClassVar``."""
+    for node in (statement.annotation for statement in statements if isinstance(statement, ast.AnnAssign)):
+        line = lines[node.lineno - 1]
+        if node.lineno == node.end_lineno and line.isascii() and "ClassVar" not in line:
+            lines[node.lineno - 1] = f"{line[:node.col_offset]}_{line[node.end_col_offset:]}"

@@ -42,6 +42,8 @@ def _without_docstrings(source):
         node.col_offset = node.end_col_offset = 0
         if isinstance(node, (ast.arg, ast.FunctionDef)):
             node.annotation = node.returns = node.end_lineno = None
+        if isinstance(node, ast.AnnAssign) and "ClassVar" not in ast.dump(node.annotation):
+            node.annotation = None
         if isinstance(node, (ast.Module, ast.ClassDef, ast.FunctionDef)):
             node.end_lineno = node.end_col_offset = None
             node.body = node.body[ast.get_docstring(node) is not None:]
