@@ -1054,6 +1054,8 @@ releases:
           offload is advised only for a tunnel.
         - Diagnosis - an unused link of an earlier CNI, such as ``kube-bridge`` or
           ``cilium_host``, no longer hides an outage.
+        - Diagnosis - the link ``kube-dummy-if`` without an address no longer counts
+          as a proxy that replaces kube-proxy.
         - Diagnosis - watchers see packets leave on a macvlan uplink and on a VLAN
           without offload. They also follow many UDP connections on kernels before
           6.9.
@@ -1098,6 +1100,8 @@ releases:
         - Modules (floating_ip, service_loop_block, calico_masq) - entries that the
           rules do not show now follow each confirmation and rollback, and the node
           agent. Rollback snapshots have format 4 for that.
+        - Modules (kube_nat_chains) - if the set ``nodeport-ips`` lacks the node's
+          primary address, the difference is no longer blamed on ``nodeport_addresses``.
         - Modules - Calico's jump in POSTROUTING is written and restored while another
           program deletes its own rules in that chain.
         - Modules - a node port that is removed is described as a port that closes.
@@ -1184,6 +1188,7 @@ releases:
       - configuration.yml
       - end-after-ctrl-c.yml
       - entries.yml
+      - evidence.yml
       - manual.yml
       - model-of-nodes.yml
       - partial-listings.yml

@@ -149,6 +149,7 @@ def _print_result(run: PlaybookRun) -> None:
 
 def _screenshot(report: Path, name: str, first: str, last: str) -> None:
     """Save a part of a report as a PNG file with few colours. ``first`` and ``last`` are CSS selectors."""
+    report.write_text(report.read_text(encoding="utf-8").replace(f"{report.parents[1]}/", ""), encoding="utf-8")
     with sync_playwright() as playwright:
         # Chromium has no sandbox for root.
         browser = playwright.chromium.launch(executable_path=shutil.which("chromium"),
