@@ -12,6 +12,8 @@ LISTENER = "the listener"
 NETWORK_BETWEEN = "the network between the nodes"
 LARGE_PACKETS = "large packets"
 INSIDE_OF_PODS = "the rules and routes inside the pods on {node}"
+#: What a real connection leaves open if its destination is a pod that was not traced.
+SIDECAR = "whether a sidecar has answered instead of the pod's program"
 #: For a source and for a destination outside the cluster.
 CLIENT_NETWORK = "the network between the client and {node}"
 BEHIND_NODE = "everything behind {node}"

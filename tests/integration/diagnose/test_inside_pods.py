@@ -165,6 +165,29 @@ def test_a_handshake_with_a_sidecar_does_not_prove_the_listener(cluster):
     assert word == "yes" and "the proxy or NAT in the pod 10.244.1.20" in text, text
 
 
+@pytest.mark.parametrize("reason", ["own kernel", "hidden path"])
+def test_a_handshake_with_a_pod_that_was_not_traced_may_be_with_a_sidecar(cluster, reason):
+    caveat = "whether a sidecar has answered"
+    cluster.run("server2", MESH)
+    cluster.servers.listen(cluster.hosts["server2"], "0.0.0.0", [15006])
+    run_program(cluster, "server2", add_pod(cluster, "web", "10.244.2.10"))
+    assert caveat not in ask(cluster)[1]
+    if reason == "own kernel":
+        cluster.items[-1]["spec"]["runtimeClassName"] = "kata"
+    else:
+        cluster.run("node1", "iptables -I FORWARD -j NFQUEUE --queue-bypass")
+    word, text = ask(cluster, "10.244.2.10:9000")
+    assert word == "yes" and caveat in text, text
+
+
+def test_a_pod_is_named_as_not_checked_if_the_source_is_open(cluster):
+    cluster.run("node1", "ip addr add 10.244.1.2/24 dev cni0; "
+                         "iptables -t nat -I POSTROUTING -d 10.244.1.10 -j SNAT --to 10.244.1.1-10.244.1.2")
+    cluster.run("server1", "iptables -P INPUT DROP")
+    word, text = ask(cluster, "default/web1", with_packets=False)
+    assert word == "yes" and "Not checked: large packets; the rules and routes in the pod 10.244.1.10" in text, text
+
+
 def test_a_pod_may_redirect_one_port_to_its_program(cluster):
     cluster.run("server2", "iptables -t nat -A PREROUTING -p tcp --dport 80 -j REDIRECT --to-ports 8080")
     check_both(cluster, "yes", "the listener behind the redirection", destination="10.244.2.10:80")

@@ -10,7 +10,7 @@ from typing import NamedTuple
 
 from ....module_utils.diagnosis.cause import NOT_DIAGNOSED, UNCERTAIN, Cause, Status
 from ....module_utils.diagnosis.check import CHECK_FAILED
-from ....module_utils.diagnosis.coverage import LARGE_PACKETS
+from ....module_utils.diagnosis.coverage import LARGE_PACKETS, SIDECAR
 from ....module_utils.finding import BROKEN, NOTE, Finding
 from ....module_utils.messages import first_names, printable
 from ....module_utils.text_enum import TextEnum
@@ -235,7 +235,7 @@ def _unchecked(paths: Sequence[Path], remarks: Findings, proof: Proof | None) ->
     settled = proof.proved if proof else set()
     if LARGE_PACKETS_LOST.name in _broken_codes(remarks):
         settled.add(LARGE_PACKETS)
-    subjects: dict[str, set[str]] = {}
+    subjects: dict[str, set[str]] = {SIDECAR: set()} if proof and proof.may_end_at_sidecar else {}
     for path in _with_status(paths, Status.WORKS):
         for subject, node in path.unchecked:
             subjects.setdefault(subject, set()).add(node)

@@ -123,8 +123,7 @@ class _Passage:
     def _with_pods(self, hop: Hop, causes: Sequence[Cause]) -> Way:
         """Return a way with the steps in the pods of this node. A pod's rules come before its listener."""
         packets, start, end = hop.exchange.request.branch.packets, self._start, PodStep()
-        is_for_pod = hop.exchange.works and not hop.next_node and not hop.exchange.request.is_local
-        if is_for_pod and only(packets.source) is not None:
+        if hop.exchange.works and not hop.next_node and not hop.exchange.request.is_local:
             end = step_in_pod(self._question, self._view, address_in(self._view, packets.destination),
                               packets._replace(source_port=single(CLIENT_PORT), state=NEW), is_source=False)
         if _leaves_cluster(hop):
@@ -132,7 +131,8 @@ class _Passage:
         way = self._leave(hop, [*start.causes, *end.causes, *causes])
         return way._replace(visit=way.visit._replace(
             coverage={**way.visit.coverage, **dict.fromkeys([*start.unchecked, *end.unchecked], False)},
-            stops_later=way.visit.stops_later or start.outlasts_handshake or end.outlasts_handshake))
+            stops_later=way.visit.stops_later or start.outlasts_handshake or end.outlasts_handshake,
+            enters_pod=end.is_traced))
 
     def _enter(self) -> tuple[Packets, bool]:
         """Return the request as it enters the node, and whether a process of the node sends it."""

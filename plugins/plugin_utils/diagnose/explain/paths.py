@@ -43,6 +43,8 @@ class Visit(NamedTuple):
     coverage: Mapping[str, bool] = {}
     #: A handshake does not show the problem, as when the node stops only the packets after request and reply.
     stops_later: bool = False
+    #: The request was also traced inside the pod that has the target.
+    enters_pod: bool = False
 
 
 class Path(NamedTuple):

@@ -50,6 +50,7 @@ class PodStep(NamedTuple):
     unchecked: Sequence[str] = ()
     #: A handshake does not refute the causes.
     outlasts_handshake: bool = False
+    is_traced: bool = False
     #: For the source: the address that its kernel chooses, and whether the request leaves without the node.
     source: str = ""
     bypasses_node: bool = False
@@ -70,8 +71,8 @@ def step_in_pod(question: Question, view: NodeView, address: str, request: Packe
         step = PodStep(unchecked=[f"the rules and routes in {title}"])
         with suppress(NetfilterError):
             tracer = _PodTracer(question, view, address, inside, title)
-            if tracer.is_plain:
-                step = tracer.send(request) if is_source else tracer.receive(request)
+            if tracer.is_plain and (is_source or only(request.source) is not None):
+                step = (tracer.send(request) if is_source else tracer.receive(request))._replace(is_traced=True)
     conflict = (_lost_address(question, address, inside, is_needed=step.fails or not is_source)
                 or _shared(question, address, inside))
     return step._replace(causes=[conflict, *step.causes], outlasts_handshake=True) if conflict else step

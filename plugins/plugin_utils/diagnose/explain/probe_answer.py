@@ -11,7 +11,7 @@ from ....module_utils.diagnosis import coverage
 from ....module_utils.diagnosis.cause import Status
 from ....module_utils.finding import BROKEN, Code, Finding
 from ....module_utils.messages import first_names
-from ....module_utils.probes.model import LOST, AttemptOutcome
+from ....module_utils.probes.model import LOST, TCP, AttemptOutcome
 from ..connect.findings import MEASURED_MTU
 from ..connect.judge import cause_text, fix_of, judge_connection, loss_text, refutes_mtu
 from ..connect.measurement import Result
@@ -125,6 +125,18 @@ class Proof:
         if targets and self._pass_large_packets(targets):
             subjects.add(coverage.LARGE_PACKETS)
         return subjects
+
+    @property
+    def may_end_at_sidecar(self) -> bool:
+        """Whether a handshake was with a pod whose rules are unknown. These can hand it to any other socket."""
+        question = self._question
+        if question.frontend.protocol != TCP or not self.has_answered:
+            return False
+        traced = {visit.target for paths in self._paths.values() for path in paths for visit in path.visits
+                  if visit.enters_pod}
+        others = {*self._paths, *self.watched.reached} - traced
+        return any(question.node_of(endpoint) and not question.node_with(endpoint.ip)
+                   for target, endpoint in question.endpoints.items() if target in others)
 
     def _pass_large_packets(self, targets: set[str]) -> bool:
         is_direct = all(len(path.visits) <= 2 for paths in self._paths.values() for path in paths)
