@@ -59,13 +59,21 @@ def explain_tables(params: ProxyParams, node: NodeState, kinds: Differences,
     desired = {family: plan.after for family, plan in plans.items() if plan and plan.after}
     missing = [f"{family} {TABLE}" for family in desired if family not in current]
     options = options_from_tables(current)
-    if options.get("nodeport_addresses") == list(params.nodeport_addresses or [PRIMARY]):
-        # The desired table has the addresses for which "primary" stands. If they are missing, the option still fits.
+    if _lacks_node_address(options.get("nodeport_addresses", ()), params, node):
         del options["nodeport_addresses"]
     cause = FLUSHED.message(f"the table does not exist: {', '.join(missing)}") if missing else (
         _other_version(params.layout, versions_from_tables(current.values()))
         or _other_option(options_from_tables(desired), options))
     return explain_kinds(params, node, kinds, cause, (is_older_table(plan) for plan in plans.values() if plan))
+
+
+def _lacks_node_address(selected: Sequence[str], params: ProxyParams, node: NodeState) -> bool:
+    """Return whether node ports are open on no address, or only on former ones. Then the option can still fit."""
+    if selected == [PRIMARY]:
+        return selected == list(params.nodeport_addresses or [PRIMARY])
+    own = node.addresses()
+    return bool(selected and own) and all(
+        cidr.endswith(("/32", "/128")) and cidr.partition("/")[0] not in own for cidr in selected)
 
 
 def explain_kinds(params: ProxyParams, node: NodeState, kinds: Differences, cause: Finding | None,

@@ -99,6 +99,12 @@ def test_a_missing_primary_address_is_no_other_option(nft_node: Node, tmp_path) 
     assert result.get("changed"), result
     nft_node.exec("nft", "flush set ip kube-proxy nodeport-ips")
     assert differences(nft_node, **arguments) == {"missing": {"count": 1, "names": ["nodeport-ips"]}}
+    nft_node.exec("nft", "add element ip kube-proxy nodeport-ips { 192.0.2.99 }")
+    arguments["nodeport_addresses"] = ["primary"]
+    found = differences(nft_node, **arguments)
+    assert "cause" not in found and "nodeport-ips" in str(found), found
+    nft_node.ip("addr", "add", "192.0.2.99/24", "dev", "lo")
+    assert differences(nft_node, **arguments)["cause"].startswith("nodeport_addresses: ")
 
 
 def test_another_version_is_the_cause(nft_node: Node) -> None:
