@@ -56,3 +56,14 @@ def test_a_running_agent_can_use_the_links_of_another_cni(start_cluster, tmp_pat
     cluster.run("node1", "ip link add cilium_host up type bridge")
     with running("cilium-agent", cluster.nodes["node1"], tmp_path):
         assert Seen(cluster).explain().word == "unknown"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("agent", "word"), [("flanneld", "no"), ("kube-router", "unknown")])
+def test_the_link_of_a_replaced_proxy_can_keep_its_addresses(start_cluster, tmp_path, agent, word):
+    cluster = start_cluster(count=2)
+    cluster.run("node1", "ip link add kube-dummy-if up type bridge; ip addr add 10.96.0.99/32 dev kube-dummy-if; "
+                         "iptables -t nat -F; iptables -t nat -X")
+    with running(agent, cluster.nodes["node1"], tmp_path):
+        states = {"node1": read_state(cluster.nodes["node1"])}
+    assert explain(cluster.items, states.get, "10.244.1.20", "default/web2").word == word

@@ -88,7 +88,7 @@ def without_leftovers(proxies: Iterable[OtherProgram], node: NodeState) -> list[
 
     def is_used(proxy: OtherProgram) -> bool:
         if proxy.name == KubeRouter.title:
-            return may_serve_services(node)
+            return may_serve_services(node, node.read(AGENTS).intersection(_CNI_AGENTS))
         return proxy.name not in cnis or bool(link_sign(cnis[proxy.name], node))
 
     return list(filter(is_used, proxies))

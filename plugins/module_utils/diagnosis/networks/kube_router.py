@@ -5,6 +5,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
+
 from ...node_state.state import NodeState
 from .cni import Cni
 
@@ -17,8 +19,11 @@ class KubeRouter(Cni):
     agents = ("kube-router",)
 
 
-def may_serve_services(node: NodeState) -> bool:
-    """Return False if the link of its proxy is known to have no cluster IP."""
+def may_serve_services(node: NodeState, agents: Collection[str]) -> bool:
+    """Return False if the link of its proxy is known to be unused. ``agents``: those of CNIs that run on the node."""
+    # Its virtual servers keep working without it.
+    if agents and set(KubeRouter.agents).isdisjoint(agents) and not node.virtual_servers():
+        return False
     by_link = node.link_addresses()
     if "kube-dummy-if" not in by_link or not any(by_link.values()):
         return True
