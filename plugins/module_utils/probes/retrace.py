@@ -92,13 +92,13 @@ class _Retrace:
     def _outer_links(self, tunnel: str) -> list[str]:
         """Return the links to the peers of a VXLAN. Its own ``dev`` does not bind the entries of the FDB."""
         entries = [entry for entry in self._predictor.node.read(FDB) if entry.interface == tunnel and entry.destination]
-        if not entries:
+        routing = self._predictor.rules_of(family_in(entries[0].destination))[0].routing if entries else None
+        if not routing or routing.has_selectors:
             return []
-        routing = Routing(self._network, family_in(entries[0].destination))
         names = {entry.via for entry in entries if entry.via}
         names.update(name for entry in entries if not entry.via
                      for name in routing.route_to(network_ranges(entry.destination)).interfaces)
-        return [] if routing.has_selectors else sorted(names)
+        return sorted(names)
 
     def _with_addresses(self, name: str) -> str:
         """Return the link on which IP gets the packets of a port; empty if a VLAN above it may get them."""
