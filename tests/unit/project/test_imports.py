@@ -10,7 +10,8 @@ from pathlib import Path
 
 _PLUGINS = Path(__file__).parents[3] / "plugins"
 #: The timer starts the agent often, and most runs only look for the marker rules. These imports precede any write.
-_IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py",
+#: An audit writes nothing.
+_IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "module_utils/commands/node_audit.py",
                    "module_utils/commands/cli.py", "module_utils/agent/healing/heal.py",
                    "module_utils/agent/healing/markers.py"}
 

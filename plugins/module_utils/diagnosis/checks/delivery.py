@@ -29,7 +29,7 @@ from ..intent import RESTRICTED, Intent
 from ..judge import conditional, judge
 from ..policies.calico_drops import OLD_CALICO_CHAINS, POD_NOT_PROGRAMMED
 from ..policies.denial import NETWORK_POLICY
-from ..view import LOCAL_POD, REMOTE_POD, Delivery, NodeView
+from ..view import LOCAL_POD, OTHER_HOST, REMOTE_POD, Delivery, NodeView
 from .client_addresses import lost_address, must_keep_address
 
 #: How many deliveries are traced at most, in each address family.
@@ -103,8 +103,10 @@ def _problems_of_deliveries(view: NodeView) -> Iterator[tuple[Delivery, Mapping[
             yield delivery, {"": unchecked}
             continue
         results = by_kind.setdefault(_kind_of(view, delivery), [])
-        result = next((known for known in results if all(map(contains, known.values, delivery.values))), None)
-        if result is None:
+        for result in results:
+            if all(map(contains, result.values, delivery.values)):
+                break
+        else:
             traced += 1
             result = _trace(view, delivery, clients)
             results.append(result)
@@ -114,8 +116,9 @@ def _problems_of_deliveries(view: NodeView) -> Iterator[tuple[Delivery, Mapping[
 def _kind_of(view: NodeView, delivery: Delivery) -> Hashable:
     """Return all that the result of a trace depends on, besides addresses and ports."""
     port = delivery.port
+    is_node = delivery.endpoint_kind == OTHER_HOST and contains(view.hosts, delivery.values[2])
     return (delivery.frontend_kind, delivery.endpoint_kind, port.key.protocol, port.external_policy_local,
-            port.is_essential, _serves_other_nodes(view, delivery), contains(view.hosts, delivery.values[2]))
+            port.is_essential, is_node, is_node and _serves_other_nodes(view, delivery))
 
 
 def _attributed(view: NodeView, delivery: Delivery, problem: _Problem) -> _Problem:
