@@ -111,7 +111,7 @@ def test_the_pages_on_outages(lab):
     lab.exec("node2", "bash", "-c", line_of("docs/outages.md", "iptables -D"))
     repaired = run_line(lab, question)
     lab.kubectl("-n", "shop", "delete", "pod", "cart", "--force")
-    run.failed("Not always.", "33.3 % of the connections fail", "(forwarding-off)")
+    run.failed("Not always.", "33.3 % of the connections fail", "node2: requests are lost", "(forwarding-off)")
     audited.failed("broken: node2: requests are dropped by the rule")
     explained.failed("the request is lost within node2", "-d 10.244.2.0/24 -j DROP")
     assert "Yes." in repaired.ok().stdout
