@@ -1042,7 +1042,8 @@ releases:
           on the link to which the other node sends them.
         - Diagnosis (explain) - an abandoned sandbox, two pods with one address, and
           a sidecar without a listener behind it no longer get a Yes. The result for
-          full-sized packets names the endpoints that were tested.
+          full-sized packets names the endpoints that were tested. If a pod's rules
+          are unknown, a Yes says that a sidecar may have answered.
         - Diagnosis (explain) - if masquerading hides a client from a policy, the
           fix names its reason, such as ``clusterCIDR``. It no longer advises to allow
           the address of the node. Several other fixes open or delete less, too.
@@ -1054,8 +1055,9 @@ releases:
           offload is advised only for a tunnel.
         - Diagnosis - an unused link of an earlier CNI, such as ``kube-bridge`` or
           ``cilium_host``, no longer hides an outage.
-        - Diagnosis - the link ``kube-dummy-if`` without an address no longer counts
-          as a proxy that replaces kube-proxy.
+        - Diagnosis - the link ``kube-dummy-if`` no longer counts as a proxy that
+          replaces kube-proxy if it has no address, or if it is left from an earlier
+          CNI.
         - Diagnosis - watchers see packets leave on a macvlan uplink and on a VLAN
           without offload. They also follow many UDP connections on kernels before
           6.9.
