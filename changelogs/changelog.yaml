@@ -1102,6 +1102,9 @@ releases:
         - Modules (floating_ip, service_loop_block, calico_masq) - entries that the
           rules do not show now follow each confirmation and rollback, and the node
           agent. Rollback snapshots have format 4 for that.
+        - Modules (kube_nat_chains) - a former address of the node in the rules no
+          longer overrules ``nodePortAddresses`` in kube-proxy's ConfigMap, which
+          kept node ports closed. Without the ConfigMap, a warning names the address.
         - Modules (kube_nat_chains) - if the set ``nodeport-ips`` lacks the node's
           primary address, the difference is no longer blamed on ``nodeport_addresses``.
         - Modules - Calico's jump in POSTROUTING is written and restored while another
@@ -1191,6 +1194,7 @@ releases:
       - end-after-ctrl-c.yml
       - entries.yml
       - evidence.yml
+      - former.yml
       - manual.yml
       - model-of-nodes.yml
       - partial-listings.yml

@@ -26,7 +26,7 @@ from .iptables.read_options import options_from_rules, versions_from_rules
 from .nftables.names import TABLE
 from .nftables.older_state import is_older_table
 from .nftables.read_options import options_from_tables, versions_from_tables
-from .options import PRIMARY
+from .options import PRIMARY, former_addresses
 
 #: Older kubelets write rules in these chains, too.
 _KUBELET_CHAINS = (chain_names.FIREWALL, chain_names.MARK_DROP, chain_names.MARK_MASQ, chain_names.POSTROUTING)
@@ -71,9 +71,7 @@ def _lacks_node_address(selected: Sequence[str], params: ProxyParams, node: Node
     """Return whether node ports are open on no address, or only on former ones. Then the option can still fit."""
     if selected == [PRIMARY]:
         return selected == list(params.nodeport_addresses or [PRIMARY])
-    own = node.addresses()
-    return bool(selected and own) and all(
-        cidr.endswith(("/32", "/128")) and cidr.partition("/")[0] not in own for cidr in selected)
+    return bool(selected) and former_addresses(selected, node.addresses()) == list(selected)
 
 
 def explain_kinds(params: ProxyParams, node: NodeState, kinds: Differences, cause: Finding | None,

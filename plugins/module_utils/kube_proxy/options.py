@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -218,6 +218,14 @@ def detect_local_of(cidrs: Sequence[str], interface: str, wildcard: str = "+") -
         mode = "interface_prefix" if interface.endswith(wildcard) else "bridge_interface"
         return {"mode": mode, "cidrs": [], "interface": interface.rstrip(wildcard)}
     return {"mode": "cluster_cidr", "cidrs": list(cidrs), "interface": None} if cidrs else None
+
+
+def former_addresses(selected: Sequence[str], current: Collection[str]) -> list[str]:
+    """Return the single addresses, as CIDRs, on which rules accept node ports although the node does not have them."""
+    if not current:
+        return []
+    return [cidr for cidr in selected if cidr.endswith(("/32", "/128")) and cidr not in LOCALHOST_CIDRS.values()
+            and cidr.partition("/")[0] not in current]
 
 
 def _networks(option: str, texts: Sequence[str]) -> list[Network]:

@@ -174,3 +174,36 @@ def test_the_default_node_port_address_of_a_stopped_proxy_in_nftables_mode_is_no
     result = nft_node.module(check=True, **options)
     assert result["changed"] == differs
     assert differs or not [text for text in result["warnings"] if "nodeport_addresses" in text]
+
+
+@pytest.mark.parametrize(("mode", "configured", "follows"), [
+    ("nftables", [], True), ("nftables", ["198.51.100.0/24"], True), ("iptables", ["198.51.100.0/24"], True),
+    ("nftables", None, False), ("iptables", None, False),
+    # This ConfigMap would open node ports on all addresses, so the node had another configuration.
+    ("iptables", [], False)])
+def test_a_former_address_in_the_rules_does_not_overrule_the_cluster(
+    nft_node: Node, tmp_path: Path, mode: str, configured: list[str] | None, follows: bool
+) -> None:
+    cluster = tmp_path / "cluster.json"
+
+    def export(address, networks):
+        items = [kubernetes_node("node1", addresses=[{"type": "InternalIP", "address": address}]),
+                 service(), endpoint_slice("10.244.1.5")]
+        if networks is not None:
+            items.append({"kind": "ConfigMap", "metadata": {"namespace": "kube-system", "name": "kube-proxy"},
+                          "data": {"config.conf": json.dumps({"mode": mode, "nodePortAddresses": networks})}})
+        cluster.write_text(json.dumps({"kind": "List", "items": items}))
+
+    options: dict[str, Any] = {"cluster": str(cluster), "remote_src": True, "node_name": "node1", "mode": mode}
+    export("192.0.2.11", ["192.0.2.0/24"])
+    assert nft_node.module(**options)["changed"]
+    assert "no longer has" not in str(nft_node.module(check=True, **options)["warnings"])
+    export("198.51.100.11", configured)
+    nft_node.ip("addr", "del", "192.0.2.11/24", "dev", "eth0")
+    nft_node.ip("addr", "add", "198.51.100.11/24", "dev", "eth0")
+    result = nft_node.module(**options)
+    assert values(result)["nodeport_addresses"] == (configured if follows else ["192.0.2.11/32"])
+    assert ("198.51.100.11" in nft_node.exec("nft", "list ruleset")) == follows
+    assert ("192.0.2.11, which this node no longer has" in str(result["warnings"])) != follows
+    if follows:
+        assert not nft_node.module(**options)["changed"]

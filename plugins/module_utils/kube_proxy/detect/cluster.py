@@ -26,11 +26,12 @@ _NODE_CIDR: dict[str, Any] = {"mode": "node_cidr", "cidrs": [], "interface": Non
 
 
 def add_cluster(rules: Sequence[Source], objects: Iterable[Any], node_name: str, warnings: list[str],
-                implied: Sequence[str] = ()) -> list[Source]:
+                implied: Sequence[str] = (), former: Sequence[str] = ()) -> list[Source]:
     """Return the sources ``rules``, the ConfigMap ``kube-system/kube-proxy`` and the Node object, as far as they exist.
 
     Fields that do not have the expected type are ignored: the module reports them when it reads the cluster.
     ``implied``: the addresses that may be the only ones to accept node ports if none are configured.
+    ``former``: the CIDRs of addresses that only the rules still have. They contradict no configuration.
     """
     configuration: dict[str, Any] = {}
     node: Any = None
@@ -46,7 +47,8 @@ def add_cluster(rules: Sequence[Source], objects: Iterable[Any], node_name: str,
     version = str(value_at(info, "kubeProxyVersion") or value_at(info, "kubeletVersion") or "")
     of_node = source_with_version(NODE_OBJECT, {}, version, warnings)
     return [
-        *(source._replace(options=_complete(source.options, configuration, pod_cidrs, implied)) for source in rules),
+        *(source._replace(options=_complete(source.options, configuration, pod_cidrs, implied, former))
+          for source in rules),
         Source(PROXY_CONFIG, configuration),
         # A node without rules must not get the faults of an early patch release because of its kubelet.
         of_node._replace(versions=[PROXY_VERSIONS[name].minor for name in of_node.versions]),
@@ -80,10 +82,10 @@ def configured_gates(objects: Iterable[Any]) -> dict[str, bool] | None:
 
 
 def _complete(rules: Mapping[str, Any], configuration: Mapping[str, Any], pod_cidrs: Sequence[Any],
-              implied: Sequence[str]) -> dict[str, Any]:
+              implied: Sequence[str], former: Sequence[str]) -> dict[str, Any]:
     """Return the options that the rules tell, with the configured values if these lead to the same rules.
 
-    The rules have only the CIDRs of families with Services, and the current addresses of the node.
+    The rules have only the CIDRs of families with Services, and the addresses that the node had at that time.
     """
     options = dict(rules)
     cidrs = (rules.get("detect_local") or {}).get("cidrs")
@@ -93,10 +95,11 @@ def _complete(rules: Mapping[str, Any], configuration: Mapping[str, Any], pod_ci
     elif cidrs and _contains(pod_cidrs, cidrs, equal=True):
         options["detect_local"] = _NODE_CIDR
     addresses, networks = rules.get("nodeport_addresses"), configuration.get("nodeport_addresses")
+    current = [text for text in addresses or () if text not in former]
     is_default = networks == [] and implied and all(
-        text == PRIMARY or text.partition("/")[0] in implied for text in addresses or ())
+        text == PRIMARY or text.partition("/")[0] in implied for text in current)
     # The rules do not tell which addresses are the primary ones.
-    selected = [text for text in addresses or () if PRIMARY not in (networks or ()) or text in LOCALHOST_CIDRS.values()]
+    selected = [text for text in current if PRIMARY not in (networks or ()) or text in LOCALHOST_CIDRS.values()]
     if addresses and (is_default or (networks and PRIMARY not in selected and _contains(
             [text for text in networks if text != PRIMARY], selected))):
         options["nodeport_addresses"] = networks

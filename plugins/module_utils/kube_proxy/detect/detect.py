@@ -24,7 +24,7 @@ from ...reconcile.definition import Detection, EarlierRuns
 from ..arguments import FEATURE_GATES, ProxyParams
 from ..mode import WritableMode
 from ..modes import DEFAULT_MODE, WRITABLE_MODES, mode_named, mode_of_rules
-from ..options import IPTABLES, MODES, PRIMARY
+from ..options import IPTABLES, MODES, PRIMARY, former_addresses
 from ..versions import PROXY_VERSIONS
 from .cluster import NODE_OBJECT, PROXY_CONFIG, add_cluster, configured_mode, node_addresses
 from .gates import with_gates
@@ -107,7 +107,8 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         if not processes:
             # These rules may be our own.
             found = found.without(earlier.explicit)
-        sources += _rules_and_cluster(replace(params, mode=mode.name), found, objects, warnings)
+        former = _former_addresses(params, sources, found, node)
+        sources += _rules_and_cluster(replace(params, mode=mode.name), found, objects, warnings, former)
     detection = _combine(replace(params, mode=mode.name), names, sources, objects, [*silent, *warnings])
     detection = with_newer_version(detection, sources, node, is_managed=bool(earlier.params))
     if params.mode == AUTO and mode is not DEFAULT_MODE:
@@ -160,11 +161,23 @@ def _detect_saved(params: ProxyParams, names: Sequence[str], context: RunContext
     return with_newer_version(_combine(params, names, sources, objects, warnings), sources, context.node)
 
 
+def _former_addresses(params: ProxyParams, sources: Sequence[Source], rules: Source, node: NodeState) -> list[str]:
+    """Return the former addresses of the node from which ``nodeport_addresses`` would be detected."""
+    name = "nodeport_addresses"
+    if name not in params.unset or _is_complete([name], sources) or params.node_addresses is not None:
+        return []
+    return former_addresses(rules.options.get(name, ()), node.addresses())
+
+
 def _rules_and_cluster(params: ProxyParams, found: Source, objects: Sequence[Any] | None,
-                       warnings: list[str]) -> list[Source]:
+                       warnings: list[str], former: Sequence[str] = ()) -> list[Source]:
     name = node_name_of(params.node_name)
     implied = node_addresses(objects or (), name) if mode_named(params.mode).table else []
-    return add_cluster([found], objects or (), name, warnings, implied)
+    rules, *of_cluster = add_cluster([found], objects or (), name, warnings, implied, former)
+    if kept := [cidr.partition("/")[0] for cidr in former if cidr in rules.options["nodeport_addresses"]]:
+        warnings.append(f"nodeport_addresses: the rules accept node ports on {', '.join(kept)}, which this node no "
+                        "longer has. To open node ports on a new address, set nodeport_addresses")
+    return [rules, *of_cluster]
 
 
 def _combine(params: ProxyParams, names: Sequence[str], sources: Sequence[Source], objects: Sequence[Any] | None,
