@@ -95,15 +95,19 @@ def _complete(rules: Mapping[str, Any], configuration: Mapping[str, Any], pod_ci
     elif cidrs and _contains(pod_cidrs, cidrs, equal=True):
         options["detect_local"] = _NODE_CIDR
     addresses, networks = rules.get("nodeport_addresses"), configuration.get("nodeport_addresses")
-    current = [text for text in addresses or () if text not in former]
-    is_default = networks == [] and implied and all(
-        text == PRIMARY or text.partition("/")[0] in implied for text in current)
-    # The rules do not tell which addresses are the primary ones.
-    selected = [text for text in current if PRIMARY not in (networks or ()) or text in LOCALHOST_CIDRS.values()]
-    if addresses and (is_default or (networks and PRIMARY not in selected and _contains(
-            [text for text in networks if text != PRIMARY], selected))):
+    if addresses and networks is not None and _selects(
+            networks, [text for text in addresses if text not in former], implied):
         options["nodeport_addresses"] = networks
     return options
+
+
+def _selects(networks: Sequence[str], addresses: Sequence[str], implied: Sequence[str]) -> bool:
+    """Return whether the configured networks of node ports can lead to rules for these addresses."""
+    if not networks:
+        return bool(implied) and all(text == PRIMARY or text.partition("/")[0] in implied for text in addresses)
+    # The rules do not tell which addresses are the primary ones.
+    selected = [text for text in addresses if PRIMARY not in networks or text in LOCALHOST_CIDRS.values()]
+    return PRIMARY not in selected and _contains([text for text in networks if text != PRIMARY], selected)
 
 
 def _contains(networks: Sequence[Any], cidrs: Sequence[str], equal: bool = False) -> bool:
