@@ -9,6 +9,7 @@ The sources are written for GitHub's Markdown. Their links are relative to the c
 from __future__ import annotations
 
 import json
+import logging
 import posixpath
 import re
 from pathlib import Path
@@ -23,6 +24,10 @@ OUTSIDE = {"CONTRIBUTING.md": "CONTRIBUTING.md", "CHANGELOG.md": "CHANGELOG.md",
               for path in sorted(TOP.glob("roles/*/README.md"))}}
 _LINK = re.compile(r"\[(?P<text>[^\]]*)\]\((?P<path>[\w./-]+)(?P<anchor>#[\w-]+)?\)")
 _ITEM = re.compile(r"(?:[-*]|\d+\.) ")
+_VERBATIM = re.compile(r"<!--.*?-->|<code\b.*?</code>", re.DOTALL)
+#: A line with a list item, a row, a heading, code or a link in Markdown.
+_MARKUP = re.compile(r"^(?:<p>)? *(?:[-*|]|#+|\d+\.) .*|^.*(?:`|\]\().*", re.MULTILINE)
+_log = logging.getLogger("mkdocs.hooks")
 
 
 def on_files(files: Files, config: Any) -> Files:
@@ -37,6 +42,15 @@ def on_page_markdown(markdown: str, page: Any, **_others: Any) -> str:
     in_site = page.file.src_uri
     source = next((path for path, target in OUTSIDE.items() if target == in_site), f"docs/{in_site}")
     return _with_wider_lists(_LINK.sub(lambda link: _site_link(link, source, in_site), markdown))
+
+
+def on_page_content(html: str, page: Any, **_others: Any) -> None:
+    """Fail the strict build if a page does not have exactly one title, or shows Markdown that was not rendered."""
+    text = _VERBATIM.sub("code", html)
+    if text.count("<h1") != 1:
+        _log.warning("%s has %d titles instead of one", page.file.src_uri, text.count("<h1"))
+    for line in _MARKUP.findall(text):
+        _log.warning("%s: this is not rendered, perhaps for lack of an empty line: %s", page.file.src_uri, line)
 
 
 def on_post_build(config: Any) -> None:
