@@ -1202,3 +1202,10 @@ releases:
       - preview.yml
       - secrets.yml
     release_date: '2026-12-29'
+  0.5.0:
+    changes:
+      release_summary: Missing input changes nothing, and a rollback changes only
+        the collection's own rules.
+    fragments:
+      - 0.5.0.yml
+    release_date: '2026-12-30'
