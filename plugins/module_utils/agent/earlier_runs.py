@@ -10,6 +10,9 @@ back the rules of any earlier run. The last-applied configuration has the same i
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from typing import Any
+
 from ..reconcile.definition import Detection, EarlierRuns
 from ..reconcile.states import ModuleOptions
 from ..runtime_files import read_runtime_file, write_runtime_file
@@ -17,6 +20,8 @@ from ..state_dir import APPLIED, PENDING, StateDir
 from ..stored.format import NewerFormatError, StateError
 from . import last_applied
 from .last_applied import Configuration
+
+_RECORDS = ("explicit", "origins")
 
 
 def last_configuration(state_dir: StateDir, module: str, guarded: bool = False) -> Configuration:
@@ -47,6 +52,17 @@ def record_run(module: str, found: Detection[ModuleOptions]) -> None:
     names = recorded.difference(found.adopted).union(found.explicit) if found.params.state == "present" else set()
     if names != recorded:
         write_runtime_file(f"explicit-{module}", {"options": sorted(names)} if names else {})
+
+
+def read_option_records(module: str) -> dict[str, Any]:
+    """Return the records of a module's options, for the snapshot of a guard."""
+    return {kind: dict(read_runtime_file(f"{kind}-{module}")) for kind in _RECORDS}
+
+
+def write_option_records(module: str, records: Mapping[str, Any]) -> None:
+    """Restore what :func:`read_option_records` has returned."""
+    for kind in _RECORDS:
+        write_runtime_file(f"{kind}-{module}", records.get(kind, {}))
 
 
 def _recorded(module: str) -> frozenset[str]:

@@ -55,6 +55,10 @@ class Detection(Generic[Params_co]):
     explicit: Collection[str] = ()
     #: The options that a running program has told. They are inherited, even if they were explicit earlier.
     adopted: Collection[str] = ()
+    #: Why the run must not write: it would need the value of an option that is unknown. An audit still compares.
+    unknown: str = ""
+    #: The options of the run with their origins, as JSON. Later runs get them as ``EarlierRuns.origins``.
+    origins: Mapping[str, Any] = field(default_factory=dict)
     #: Set if the node's rules are those of a version that may write more than we know.
     newer: NewerVersion | None = None
     #: Return the record of the entries that the node has after the run. None if the module has no entries.

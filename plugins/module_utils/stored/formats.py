@@ -39,8 +39,10 @@ LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied, dic
                                                      lambda old: {**old, "kept": {}}, _with_feature_gates])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 #: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
-ROLLBACK_SNAPSHOT = Format("rollback snapshot", [version_1.rollback_snapshot,
-                                                 lambda old: {**old, "calico": {}}, lambda old: {**old, "records": {}}])
+#: Version 5 adds the records of options. In older files they are unknown, so a rollback leaves them.
+ROLLBACK_SNAPSHOT = Format("rollback snapshot", [
+    version_1.rollback_snapshot, lambda old: {**old, "calico": {}}, lambda old: {**old, "records": {}},
+    lambda old: {**old, "options": {}}])
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.

@@ -1,0 +1,23 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Where the value of an option comes from."""
+
+from __future__ import annotations
+
+from enum import Enum
+
+
+class Origin(str, Enum):
+    """A source of options. Results show its value. Stored files have its name, so the names must not change."""
+
+    RUNNING = "running kube-proxy"
+    PROXY_CONFIG = "ConfigMap kube-proxy"
+    NODE_OBJECT = "Node object"
+    LAST_APPLIED = "last-applied configuration"
+    EARLIER_RUN = "earlier run"
+    RULES = "rules on the node"
+    DEFAULT = "default"
+
+    def __str__(self) -> str:
+        return str(self.value)
