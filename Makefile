@@ -103,7 +103,7 @@ molecule:
 
 acceptance:
 	@$(TOP)/tests/tools/setup.sh slow
-	@$(TOP)/molecule/shared/image/build.sh bookworm >/dev/null
+	@$(TOP)/playbooks/molecule/containers/image/build.sh bookworm >/dev/null
 	@$(VENV)/bin/pytest -q $(TOP)/tests/acceptance
 
 matrix: RELEASE := bullseye bookworm trixie
@@ -121,7 +121,7 @@ lab:
 vm:
 	@$(TOP)/tests/tools/setup.sh vm
 	@cd $(TOP)/tests && python -c 'from live.binaries import binary; binary("kube-proxy")'
-	@$(TOP)/molecule/shared/image/build.sh bookworm >/dev/null
+	@$(TOP)/playbooks/molecule/containers/image/build.sh bookworm >/dev/null
 	@$(TOP)/tests/tools/vm.sh pytest -q tests/vm
 
 live:

@@ -2,13 +2,13 @@
 prerun: false
 ansible:
   env:
-    ANSIBLE_CONFIG: ${MOLECULE_SCENARIO_DIRECTORY}/../shared/ansible.cfg
+    ANSIBLE_CONFIG: ${MOLECULE_SCENARIO_DIRECTORY}/../../playbooks/molecule/containers/ansible.cfg
   executor:
     args:
       ansible_playbook:
         - --inventory=${MOLECULE_SCENARIO_DIRECTORY}/../inventory/
   playbooks:
-    create: ../shared/create.yml
+    create: ../../playbooks/molecule/containers/create.yml
     prepare: ../shared/prepare.yml
     destroy: ../shared/destroy.yml
 scenario:

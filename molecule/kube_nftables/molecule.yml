@@ -3,14 +3,14 @@
 prerun: false
 ansible:
   env:
-    ANSIBLE_CONFIG: ${MOLECULE_SCENARIO_DIRECTORY}/../shared/ansible.cfg
+    ANSIBLE_CONFIG: ${MOLECULE_SCENARIO_DIRECTORY}/../../playbooks/molecule/containers/ansible.cfg
   executor:
     args:
       ansible_playbook:
         - --inventory=${MOLECULE_SCENARIO_DIRECTORY}/../inventory/
         - --extra-vars=@${MOLECULE_SCENARIO_DIRECTORY}/vars/mode.yml
   playbooks:
-    create: ../shared/create.yml
+    create: ../../playbooks/molecule/containers/create.yml
     prepare: ../shared/prepare.yml
     converge: ../kube_nat/converge.yml
     side_effect: ../kube_nat/side_effect.yml

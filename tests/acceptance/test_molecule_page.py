@@ -91,6 +91,9 @@ def test_the_scenario_passes_until_a_variable_breaks_a_service(shell, tmp_path):
         write_files(repository, inventory(production))
         shell(setup)
         shell(FOR_CI)
+        # Packagers may leave out all other files.
+        shell('cd "$ANSIBLE_COLLECTIONS_PATH/ansible_collections/metal/nodenet"\n'
+              "ls -A | grep -vxE 'meta|plugins|roles|playbooks' | xargs rm -r")
         shell("git add --all")
 
         job = Job(repository, "github", "molecule", NODENET_TEST_VAULT_PASSWORD="for the test")

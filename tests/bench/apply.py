@@ -132,7 +132,7 @@ class Controller:
 def _start_nodes(folder: Path, network: Node, cleanup: ExitStack) -> None:
     """Start a container for each host, and connect it to ``network``. Write the files ``key`` and ``known_hosts``."""
     image, settings = subprocess.check_output(
-        [TOP / "molecule/shared/image/build.sh", "bookworm", Path(__file__).with_suffix(".packages")],
+        [TOP / "playbooks/molecule/containers/image/build.sh", "bookworm", Path(__file__).with_suffix(".packages")],
         text=True).splitlines()
     if settings:
         os.environ["CONTAINERS_CONF"] = settings

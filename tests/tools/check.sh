@@ -36,7 +36,7 @@ fast_checks() {
         -p ansible_collections.metal.nodenet.plugins)
     section 'vermin: code for nodes runs with Python 3.9'
     vermin -q --no-tips -t=3.9- --violations plugins/module_utils plugins/modules playbooks/library \
-        molecule/shared/files/packets.py molecule/shared/files/rules.py
+        playbooks/molecule/containers/files/packets.py playbooks/molecule/containers/files/rules.py
     section 'yamllint: style of YAML files'
     yamllint --strict .
     section 'role_docs.py, plugin_docs.py, findings_docs.py: the generated pages are up to date'

@@ -49,7 +49,7 @@ failed=0
 for release in ${NODENET_DEBIAN_RELEASE:-bookworm}; do
     # The scenarios do this too, but hide its messages.
     section "the image of $release"
-    molecule/shared/image/build.sh "$release" >/dev/null
+    playbooks/molecule/containers/image/build.sh "$release" >/dev/null
     for backend in ${NODENET_BACKEND:-nft}; do
         for dataplane in $dataplanes; do
             for scenario in "$@"; do

@@ -88,7 +88,7 @@ section 'the oldest libraries'
 test_oldest_libraries
 mkdir -p "$packages"
 # two lines, see build.sh
-mapfile -t image < <("$top/molecule/shared/image/build.sh" "$controller")
+mapfile -t image < <("$top/playbooks/molecule/containers/image/build.sh" "$controller")
 [ "${#image[@]}" = 2 ]
 section "the newest ansible-core on Debian $controller"
 install_packages

@@ -17,7 +17,7 @@ from pathlib import Path
 import pytest
 from support.user_repository import TOP, write_files
 
-SHARED = TOP / "molecule/shared"
+CONTAINER_FILES = TOP / "playbooks/molecule/containers"
 NETWORK = {
     "client": {"links": [{"name": "eth0", "to": "node", "port": "eth0"}], "addresses": {"eth0": ["192.0.2.100/24"]},
                "routes": ["default via 192.0.2.1"]},
@@ -49,7 +49,7 @@ def _podman(tmp_path, monkeypatch):
                            '[containers]\nlog_driver = "k8s-file"\n'})
     monkeypatch.setenv("CONTAINERS_STORAGE_CONF", str(tmp_path / "storage.conf"))
     monkeypatch.setenv("CONTAINERS_CONF", str(tmp_path / "containers.conf"))
-    monkeypatch.setenv("ANSIBLE_CONFIG", str(SHARED / "ansible.cfg"))
+    monkeypatch.setenv("ANSIBLE_CONFIG", str(CONTAINER_FILES / "ansible.cfg"))
     Path("/run/lock").mkdir(exist_ok=True)
     with ExitStack() as stack:
         for kind, path in (("securityfs", "/sys/kernel/security"), ("cgroup2", "/sys/fs/cgroup")):
@@ -66,14 +66,15 @@ def test_a_packet_reaches_a_pod_although_podman_confines_containers(tmp_path):
         "hosts.yml": {"containers": {
             "hosts": {name: {"container": name, "container_init": name == "node"} for name in NETWORK},
             "vars": {"checkout_id": "vm"}}},
-        "variables.yml": {"shared_directory": str(SHARED), "debian_release": "bookworm",
+        "variables.yml": {"debian_release": "bookworm",
                           "scenario_directory": str(TOP / "playbooks/files/molecule")},
         "network.json": json.dumps([[name, name, description] for name, description in NETWORK.items()])})
-    run("ansible-playbook", "-i", tmp_path / "hosts.yml", "-e", f"@{tmp_path}/variables.yml", SHARED / "create.yml")
+    run("ansible-playbook", "-i", tmp_path / "hosts.yml", "-e", f"@{tmp_path}/variables.yml",
+        CONTAINER_FILES / "create.yml")
     image = run("podman", "inspect", "--format={{.ImageName}}", "node").strip()
     assert "(enforce)" in run("podman", "run", "--rm", "--network=none", image, "cat", "/proc/self/attr/current")
 
-    run(sys.executable, SHARED / "files/network.py", tmp_path / "network.json")
+    run(sys.executable, CONTAINER_FILES / "files/network.py", tmp_path / "network.json")
     state = inside("node", "sh", "-c", "systemctl is-system-running --wait; systemctl --failed --no-legend")
     assert state.strip() == "running"
     assert inside("node", "stat", "--file-system", "--format=%T", "/sys/fs/cgroup").strip() == "cgroup2fs"

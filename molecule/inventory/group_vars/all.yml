@@ -10,4 +10,5 @@ checkout_id: "{{ (lookup('ansible.builtin.env', 'MOLECULE_PROJECT_DIRECTORY') | 
 
 scenario_directory: "{{ lookup('ansible.builtin.env', 'MOLECULE_SCENARIO_DIRECTORY') }}"
 shared_directory: "{{ scenario_directory }}/../shared"
+containers_directory: "{{ scenario_directory }}/../../playbooks/molecule/containers"
 network_file: "{{ lookup('ansible.builtin.env', 'MOLECULE_EPHEMERAL_DIRECTORY') }}/network.json"

@@ -7,7 +7,7 @@ ansible_become: false
 # True for containers that run systemd.
 container_init: false
 
-# The network that shared/files/network.py creates in this container:
+# The network that playbooks/molecule/containers/files/network.py creates in this container:
 #   links         veth pairs. "name" is the interface in this container, "port" the one in the container "to". "bridge"
 #                 adds the port to a bridge of that container
 #   bridges       names of bridges

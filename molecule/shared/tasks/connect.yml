@@ -3,7 +3,7 @@
 # booted. Run it after containers were started or restarted.
 - name: Create links, addresses, routes and pods
   ansible.builtin.command:
-    argv: ["{{ ansible_playbook_python }}", "{{ shared_directory }}/files/network.py", "{{ network_file }}"]
+    argv: ["{{ ansible_playbook_python }}", "{{ containers_directory }}/files/network.py", "{{ network_file }}"]
   delegate_to: localhost
   run_once: true
   register: network_changes

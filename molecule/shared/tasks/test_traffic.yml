@@ -1,5 +1,5 @@
 ---
-# Sends the requests in the variable checks from this container, all at the same time. ../files/packets.py describes the
+# Sends the requests in the variable checks from this container, all at the same time. packets.py describes the
 # format of a check.
 - name: Check that there are checks, and that a container sends each of them
   ansible.builtin.assert:

@@ -4,12 +4,12 @@
   tasks:
     - name: Check that the scenario has all its steps and playbooks
       ansible.builtin.command:
-        argv: ["{{ ansible_playbook_python }}", "{{ shared_directory }}/files/steps.py", "{{ scenario_directory }}"]
+        argv: ["{{ ansible_playbook_python }}", "{{ playbook_dir }}/files/steps.py", "{{ scenario_directory }}"]
       changed_when: false
 
     - name: Build the image if it does not exist, for Debian {{ debian_release }}
       ansible.builtin.command:
-        argv: "{{ [shared_directory ~ '/image/build.sh', debian_release] + package_lists }}"
+        argv: "{{ [playbook_dir ~ '/image/build.sh', debian_release] + package_lists }}"
       vars:
         # A scenario can have a file with additional packages.
         package_lists: "{{ query('ansible.builtin.fileglob', scenario_directory ~ '/packages') }}"

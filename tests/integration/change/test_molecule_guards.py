@@ -24,9 +24,10 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.molecule.sett
 from support.user_repository import TOP, Production, exported_items, write_files
 
 SHARED = TOP / "molecule/shared"
+CONTAINERS = "playbooks/molecule/containers"
 SCENARIOS = sorted(path.parent for path in TOP.glob("molecule/*/molecule.yml"))
 COPIED = TOP / "playbooks/files/molecule"
-problems = runpy.run_path(str(SHARED / "files/steps.py"))["problems"]
+problems = runpy.run_path(str(TOP / CONTAINERS / "files/steps.py"))["problems"]
 
 
 def run(argv, folder, env=None):
@@ -37,11 +38,11 @@ def run(argv, folder, env=None):
 @pytest.mark.parametrize("scenario", SCENARIOS, ids=lambda path: path.name)
 def test_a_shipped_scenario_has_all_its_settings(scenario):
     settings = yaml.safe_load((scenario / "molecule.yml").read_text())["ansible"]
-    assert settings["env"]["ANSIBLE_CONFIG"] == "${MOLECULE_SCENARIO_DIRECTORY}/../shared/ansible.cfg"
+    assert settings["env"]["ANSIBLE_CONFIG"] == f"${{MOLECULE_SCENARIO_DIRECTORY}}/../../{CONTAINERS}/ansible.cfg"
     arguments = settings["executor"]["args"]["ansible_playbook"]
     assert "--inventory=${MOLECULE_SCENARIO_DIRECTORY}/../inventory/" in arguments
     # It looks for missing steps.
-    assert settings["playbooks"]["create"] == "../shared/create.yml"
+    assert settings["playbooks"]["create"] == f"../../{CONTAINERS}/create.yml"
     assert not list(problems(scenario))
 
 
@@ -168,7 +169,7 @@ def test_a_run_that_tests_nothing_replaces_the_junit_file(tmp_path, step, files,
     ("table ip calico {\n\tset cali40this-host {\n\t}\n}\n", ["nftables"]), ("table ip calico {\n}\n", []),
     ("table ip6 calico {\n\tchain nat-cali-OUTPUT {\n\t}\n}\ncreate cali40this-host hash:ip\n", [])])
 def test_a_calico_scenario_passes_only_on_its_dataplane(rules, passing):
-    check = runpy.run_path(str(SHARED / "files/rules.py"))["check_dataplane"]
+    check = runpy.run_path(str(TOP / CONTAINERS / "files/rules.py"))["check_dataplane"]
     for dataplane in ("iptables", "nftables"):
         with contextlib.nullcontext() if dataplane in passing else pytest.raises(SystemExit):
             check(dataplane, rules)

@@ -15,7 +15,7 @@ from support.waiting import wait_until
 
 TOP = Path(__file__).parents[3]
 SERVICE = "10.96.0.80"
-PACKETS = [sys.executable, str(TOP / "molecule/shared/files/packets.py")]
+PACKETS = [sys.executable, str(TOP / "playbooks/molecule/containers/files/packets.py")]
 DEMO = TOP / "playbooks/files"
 
 

@@ -151,20 +151,21 @@ def save(name: str, rules: str) -> None:
 
 def main() -> None:
     command, arguments = sys.argv[1] if len(sys.argv) > 1 else "", sys.argv[2:]
+    count = len(arguments)
     if command == "print":
         print(current_rules(), end="")
     elif command == "save" and arguments:
         for name in arguments:
             save(name, current_rules())
-    elif command == "compare" and len(arguments) == 1:
+    elif (command, count) == ("compare", 1):
         compare(load(arguments[0]), current_rules())
-    elif command == "foreign" and len(arguments) == 1:
+    elif (command, count) == ("foreign", 1):
         compare(foreign(load(arguments[0])), foreign(current_rules()))
-    elif command == "unused" and not arguments:
+    elif (command, count) == ("unused", 0):
         names = unused_chains(current_rules())
         print("\n".join(names))
         sys.exit(bool(names))
-    elif command == "dataplane" and len(arguments) == 1:
+    elif (command, count) == ("dataplane", 1):
         check_dataplane(arguments[0], current_rules())
     elif command in ("predicted", "applied") and arguments in (["changed"], ["unchanged"]):
         check_report(command, arguments == ["changed"])

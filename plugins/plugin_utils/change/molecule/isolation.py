@@ -23,7 +23,7 @@ from ...common.cluster.yaml_documents import yaml_problem
 from ...common.files import COLLECTION
 from .settings import ScenarioError, Settings
 
-SHARED = COLLECTION / "molecule/shared"
+CONTAINER_FILES = COLLECTION / "playbooks/molecule/containers"
 _GROUP = "nodenet_molecule"
 _PLUGIN_FILES = (".nodenet.yml", ".nodenet.yaml")
 #: Ansible's other variables of the environment could name the user's caches, logs and inventories.
@@ -49,7 +49,7 @@ def environment(project: Path) -> dict[str, str]:
     """Return the environment for Ansible."""
     kept = {name: text for name, text in os.environ.items()
             if not name.startswith("ANSIBLE_") or name.startswith(_KEPT_ENVIRONMENT)}
-    return {**kept, "PWD": str(project), "ANSIBLE_CONFIG": str(SHARED / "ansible.cfg"),
+    return {**kept, "PWD": str(project), "ANSIBLE_CONFIG": str(CONTAINER_FILES / "ansible.cfg"),
             "ANSIBLE_COLLECTIONS_PATH": os.pathsep.join(C.COLLECTIONS_PATHS)}
 
 

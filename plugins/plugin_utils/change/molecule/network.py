@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Places the addresses of a user's scenario, and describes its network for ``molecule/shared/files/network.py``.
+"""Places the addresses of a user's scenario, and describes its network for the containers' ``files/network.py``.
 
 Each node has a link to the gateway, and the pods ``client`` and ``endpoints``. The gateway has such pods, too: its
 client is outside of the cluster, and its endpoints are those of all other nodes.

@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The steps of a user's scenario. They run the playbooks and scripts in ``molecule/shared``."""
+"""The steps of a user's scenario. They run the playbooks and scripts in ``playbooks/molecule/containers``."""
 
 from __future__ import annotations
 
@@ -22,7 +22,7 @@ from ....module_utils.messages import first_names
 from ...common.cluster.sources import load_cluster
 from ...common.report.junit import FAILURE, Case
 from .checks import Check
-from .isolation import SHARED, environment, isolated_playbook, write_json
+from .isolation import CONTAINER_FILES, environment, isolated_playbook, write_json
 from .junit import variable_cases, verify_cases, write_cases, write_error
 from .network import CLIENT, GATEWAY, GATEWAY_END, NODE_END, port_of
 from .plan import Plan, failures, make_plan, summary
@@ -86,11 +86,12 @@ class Scenario:
                  for name, container in containers.items()}
         inventory = write_json(self._work / "containers.json", {"containers": {"hosts": hosts}})
         variables = write_json(self._work / "create.json", {
-            "shared_directory": str(SHARED), "scenario_directory": str(self._directory), "checkout_id": self._id,
-            "debian_release": self._release})
-        self._run_playbook(["ansible-playbook", "-i", inventory, "-e", f"@{variables}", str(SHARED / "create.yml")])
+            "scenario_directory": str(self._directory), "checkout_id": self._id, "debian_release": self._release})
+        self._run_playbook(["ansible-playbook", "-i", inventory, "-e", f"@{variables}",
+                            str(CONTAINER_FILES / "create.yml")])
         network = [[name, containers[name], description] for name, description in plan.network.items()]
-        self._run([sys.executable, str(SHARED / "files/network.py"), write_json(self._work / "network.json", network)])
+        self._run([sys.executable, str(CONTAINER_FILES / "files/network.py"),
+                   write_json(self._work / "network.json", network)])
         for version in GATEWAY_END:
             self._exec(containers[GATEWAY], "ip", f"-{version}", "rule", "add", "iif", f"cali{CLIENT}",
                        "table", str(_TABLE))
@@ -165,7 +166,7 @@ class Scenario:
     def host_variables(self) -> dict[str, dict[str, Any]]:
         """Return the variables of each host, as Ansible evaluates them. Raises ``ScenarioError`` for wrong ones."""
         path = self._work / "host_variables.json"
-        self._run(isolated_playbook(str(SHARED / "read_variables.yml"), self._settings, self._work, {},
+        self._run(isolated_playbook(str(CONTAINER_FILES / "read_variables.yml"), self._settings, self._work, {},
                                     {"variables_file": str(path)}),
                   "cannot read the inventory. It is read without network access")
         hosts: dict[str, InventoryHost] = self._read(path.name)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable, Mapping
+from contextlib import suppress
 from datetime import datetime, timezone
 from pathlib import Path
 from typing import Any
@@ -67,8 +68,12 @@ def tool_versions() -> dict[str, str]:
 
 
 def collection_version() -> str:
-    """Return the version in ``MANIFEST.json`` of an installed collection, or in ``galaxy.yml`` of a checkout."""
-    try:
+    """Return the version in ``MANIFEST.json`` of an installed collection, or in ``galaxy.yml`` of a checkout.
+
+    A package of the collection can lack both files. Then the result is ``unknown``.
+    """
+    with suppress(OSError):
         return str(json.loads((COLLECTION / "MANIFEST.json").read_text())["collection_info"]["version"])
-    except OSError:
+    with suppress(OSError):
         return str(yaml.safe_load((COLLECTION / "galaxy.yml").read_text())["version"])
+    return "unknown"
