@@ -3,8 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Imports the code of an audit from one compressed text, which ``plugin_utils/diagnose/audit/audit_code.py`` builds.
 
-Ansible compresses each file of a module separately, with all comments. Packed code has less than half that size, and
-the controller's time for a host depends mostly on the amount of data that SSH has to compress.
+Ansible compresses each file of a module separately. One text is smaller, and the controller's time for a host depends
+mostly on the amount of data that SSH has to compress.
 """
 
 from __future__ import annotations
