@@ -29,6 +29,7 @@ from ..netfilter.kernel.programs import node_path
 from ..node_state.from_capture import CapturedState, capture
 from ..node_state.from_files import SavedState
 from ..node_state.from_kernel import KernelState
+from ..node_state.inside_pods import read_pods
 from ..node_state.parts.health_checks import ask_health_checks
 from ..node_state.parts.host import earlier_runs_fact
 from ..node_state.state import NodeState
@@ -136,8 +137,6 @@ def _add_requested_parts(kernel: KernelState, request: AuditRequest) -> None:
     if request.health_ports:
         ask_health_checks(kernel, request.health_ports)
     if request.pods:
-        # Only explain reads pods. An audit would compile this code on each node without using it.
-        from ..node_state.inside_pods import read_pods
         read_pods(kernel, request.pods)
 
 

@@ -11,9 +11,8 @@ from pathlib import Path
 _PLUGINS = Path(__file__).parents[3] / "plugins"
 #: The timer starts the agent often, and most runs only look for the marker rules. These imports precede any write.
 #: An audit writes nothing.
-_IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "module_utils/commands/node_audit.py",
-                   "module_utils/commands/cli.py", "module_utils/agent/healing/heal.py",
-                   "module_utils/agent/healing/markers.py"}
+_IMPORTING_LATE = {"action/cluster_snapshot.py", "action/plan_report.py", "module_utils/commands/cli.py",
+                   "module_utils/agent/healing/heal.py", "module_utils/agent/healing/markers.py"}
 
 
 def test_imports_are_relative_and_not_in_functions():

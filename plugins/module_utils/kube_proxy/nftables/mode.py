@@ -1,10 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""kube-proxy's nftables mode.
-
-Each audit asks whether a node has this mode, but only such a node needs its code. So the functions import it.
-"""
+"""kube-proxy's nftables mode."""
 
 from __future__ import annotations
 
