@@ -123,48 +123,85 @@ def chains_after(before: Table, plan: TablePlan) -> dict[str, Sequence[str]]:
     return after
 
 
+class _SharedChainsPlan(NamedTuple):
+    """What the shared chains of a table add to its plan."""
+
+    writes: list[ChainWrite]
+    edits: list[ForeignChainEdit]
+    #: Existing chains that would have no rule left, with their current rules.
+    stale: dict[str, Sequence[str]]
+    #: The jumps to those chains in which this module has rules.
+    jumps: list[Jump]
+
+
 def _plan_table(name: str, current: Table, desired: DesiredTable, family: str, warnings: list[Message],
                 notes: list[str]) -> TablePlan:
+    writes = _plan_owned_chains(current, desired, family)
+    shared = _plan_shared_chains(current, desired, family)
+    writes += shared.writes
+
+    # A chain is stale if it is ours and not desired. It is deleted unless a foreign rule leads to it.
+    undesired = [chain for chain in current.chains if chain not in desired.chains]
+    stale = {**{chain: current.chains[chain] for chain in undesired if desired.owns(chain)}, **shared.stale}
+    users = _used_by_foreign_rules(current, desired, stale, undesired)
+    removals = {chain: rules for chain, rules in stale.items() if chain not in users}
+    for chain, user in users.items():
+        warnings.append(f"{family} {name}: chain {chain} is no longer needed. It is emptied and not deleted, "
+                        f"because a foreign rule in chain {user} leads to it")
+        if stale[chain]:
+            writes.append(ChainWrite(Chain(chain), stale[chain]))
+
+    # Jumps go with their chain. Our jumps to a stale shared chain also go if the chain must stay.
+    stale_shared = stale.keys() & {chain.name for chain in desired.shared_chains}
+    placements = _place_jumps(current, desired, [*desired.jumps, *shared.jumps],
+                              frozenset(removals.keys() | stale_shared), family)
+    for parent, placement in placements.items():
+        _check_rules_in_front(f"{family} {name}: chain {parent}", placement.in_front, desired, warnings, notes)
+    edits = [*shared.edits, *_jump_edits(current, placements)]
+    return TablePlan(name, writes, removals, edits, desired.atomic_groups, _unreachable(current, writes))
+
+
+def _plan_owned_chains(current: Table, desired: DesiredTable, family: str) -> list[ChainWrite]:
+    """Return the desired chains that are missing or have other rules."""
     writes = []
-    known = current.compared.get
-    for chain in [one for name, one in desired.chains.items() if known(name) is not one]:
+    for name, chain in desired.chains.items():
+        if current.compared.get(name) is chain:
+            # The reader of the table has already compared this chain.
+            continue
         before = current.chains.get(chain.name)
         # Compare texts first, which is fast: nearly all chains are unchanged.
-        if before is None or before != list(chain.rules) and not same_chain(before, chain, family):
+        if before is None or (before != list(chain.rules) and not same_chain(before, chain, family)):
             writes.append(ChainWrite(chain, before))
-    others = [name for name in current.chains if name not in desired.chains]
-    stale = {name: current.chains[name] for name in others if desired.owns(name)}
-    jumps = list(desired.jumps)
-    edits = []
+    return writes
+
+
+def _plan_shared_chains(current: Table, desired: DesiredTable, family: str) -> _SharedChainsPlan:
+    """Put this module's rules into the chains that it shares. Such a chain exists while it has any rule."""
+    plan = _SharedChainsPlan(writes=[], edits=[], stale={}, jumps=[])
     for shared in desired.shared_chains:
         before = current.chains.get(shared.name)
         placement = arrange_shared_chain(before or [], shared, family)
         if not placement.rules:
-            # A shared chain without rules is not needed.
             if before is not None:
-                stale[shared.name] = before
+                plan.stale[shared.name] = before
             continue
         if before is None:
-            writes.append(ChainWrite(Chain(shared.name, placement.rules), None))
+            plan.writes.append(ChainWrite(Chain(shared.name, placement.rules), None))
         elif placement.rules != before:
-            edits.append(ForeignChainEdit(shared.name, before, placement.rules, placement.deleted))
+            plan.edits.append(ForeignChainEdit(shared.name, before, placement.rules, placement.deleted))
         if shared.rules:
-            jumps += shared.jumps
-    used = _used_by_foreign_rules(current, desired, stale, others)
-    # Our jumps to a shared chain also go if the chain must stay.
-    unneeded = frozenset(stale).difference(used.keys() - {shared.name for shared in desired.shared_chains})
-    for chain_name, user in used.items():
-        rules = stale.pop(chain_name)
-        warnings.append(f"{family} {name}: chain {chain_name} is no longer needed. It is emptied and not deleted, "
-                        f"because a foreign rule in chain {user} leads to it")
-        if rules:
-            writes.append(ChainWrite(Chain(chain_name), rules))
-    for parent, placement in _place_jumps(current, desired, jumps, unneeded, family).items():
+            plan.jumps.extend(shared.jumps)
+    return plan
+
+
+def _jump_edits(current: Table, placements: Mapping[str, Placement]) -> list[ForeignChainEdit]:
+    """Return an edit for each chain in which our jumps change."""
+    edits = []
+    for parent, placement in placements.items():
         before = current.chains.get(parent, [])
         if placement.rules != before:
             edits.append(ForeignChainEdit(parent, before, placement.rules, placement.deleted))
-        _check_rules_in_front(f"{family} {name}: chain {parent}", placement.in_front, desired, warnings, notes)
-    return TablePlan(name, writes, stale, edits, desired.atomic_groups, _unreachable(current, writes))
+    return edits
 
 
 def _unreachable(current: Table, writes: Sequence[ChainWrite]) -> frozenset[str]:
@@ -180,10 +217,10 @@ def _unreachable(current: Table, writes: Sequence[ChainWrite]) -> frozenset[str]
 
 
 def _used_by_foreign_rules(current: Table, desired: DesiredTable, stale: Mapping[str, object],
-                           others: Sequence[str]) -> dict[str, str]:
+                           undesired: Sequence[str]) -> dict[str, str]:
     """Return the stale chains that foreign rules lead to, each with the chain that contains such a rule.
 
-    ``others``: the current chains that are not desired.
+    ``undesired``: the current chains that are not desired.
 
     In chains in which we have jumps, only native rules count: other rules in them that lead to a stale chain are ours
     and will be deleted.
@@ -193,9 +230,14 @@ def _used_by_foreign_rules(current: Table, desired: DesiredTable, stale: Mapping
         return used
     with_jumps = {*current.policies, *(jump.parent for jump in desired.jumps),
                   *(shared.name for shared in desired.shared_chains)}
-    for chain in [*others, *[one.name for one in desired.chains.values() if one.exists_only]]:
-        for rule in () if chain in stale else current.chains.get(chain, ()):
-            for target in native_targets(rule) if chain in with_jumps else (target_of(rule), *native_targets(rule)):
+    written_by_others = [*undesired, *(chain.name for chain in desired.chains.values() if chain.exists_only)]
+    for chain in written_by_others:
+        if chain in stale:
+            # Its rules are deleted.
+            continue
+        for rule in current.chains.get(chain, ()):
+            targets = native_targets(rule) if chain in with_jumps else (target_of(rule), *native_targets(rule))
+            for target in targets:
                 if target in stale:
                     used.setdefault(target, chain)
     return used
