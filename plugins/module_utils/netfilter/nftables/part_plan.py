@@ -5,14 +5,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from difflib import SequenceMatcher
 from typing import NamedTuple
 
 from .model import EMPTY_TABLE, NftChain, NftTable
 from .part import DesiredPart
 from .part_target import PartTarget
-from .plan import ChainChange, TablePlan, set_changes
+from .plan import ChainChange, SetChange, TablePlan, set_changes
 from .shared_chains import is_jump
 from .spelling import without_counts
 
@@ -76,29 +76,52 @@ def plan_part(current: NftTable | None, part: DesiredPart, label: str) -> PartPl
 
     ``label``: family and table, for messages. Raises ``PlanError`` if foreign rules prevent a repair.
     """
-    common = part.common_chains
-    before = current or EMPTY_TABLE
-    before = before._replace(chains={
-        name: chain._replace(rules=without_counts(chain.rules)) if part.owns_chain(name) or name in common else chain
-        for name, chain in before.chains.items()})
+    before = _without_packet_counts(current or EMPTY_TABLE, part)
     target = PartTarget(before, part, label)
     after = target.table()
     sets = list(set_changes(before.sets, after.sets))
-    replaced = [f"@{change.name} " for change in sets if change.is_replaced]
-    chains, edits = [], []
-    for name in {**after.chains, **before.chains}:
-        change = ChainChange(name, before.chains.get(name), after.chains.get(name))
-        if change.before == change.after and not (replaced and name in part.chains and any(
-                reference in f"{rule} " for reference in replaced for rule in part.chains[name].rules)):
-            continue
-        if name in common and change.before and change.after and not change.is_replaced:
-            edits.append(_edit(name, change.before.rules, change.after.rules, part))
-            change = edits[-1].excerpt()
-        chains.append(change)
-    # The table goes with its last content.
-    exists = bool(after.chains or after.sets or after.other_objects) or (current is not None and not (sets or chains))
-    return PartPlan(part, TablePlan(None if current is None else before, after if exists else None, sets, chains),
-                    edits, target.warnings)
+    changed = _changed_chains(before, after, _users_of_replaced_sets(part, sets))
+    edits = _common_chain_edits(changed, part)
+    excerpts = {edit.name: edit.excerpt() for edit in edits}
+    chains = [excerpts.get(change.name, change) for change in changed]
+
+    # The table goes with its last content. One that was already empty stays.
+    has_content = bool(after.chains or after.sets or after.other_objects)
+    is_untouched = current is not None and not sets and not chains
+    changes = TablePlan(None if current is None else before, after if has_content or is_untouched else None,
+                        sets, chains)
+    return PartPlan(part, changes, edits, target.warnings)
+
+
+def _without_packet_counts(table: NftTable, part: DesiredPart) -> NftTable:
+    """Return the table without the numbers of counters in the chains that the module compares."""
+    common = part.common_chains
+    chains = dict(table.chains)
+    for name, chain in table.chains.items():
+        if part.owns_chain(name) or name in common:
+            chains[name] = chain._replace(rules=without_counts(chain.rules))
+    return table._replace(chains=chains)
+
+
+def _users_of_replaced_sets(part: DesiredPart, sets: Sequence[SetChange]) -> set[str]:
+    """Return the owned chains that use a set which is deleted and created again. The kernel deletes no set in use."""
+    references = [f"@{change.name} " for change in sets if change.is_replaced]
+    return {name for reference in references for name, chain in part.chains.items()
+            if any(reference in f"{rule} " for rule in chain.rules)}
+
+
+def _changed_chains(before: NftTable, after: NftTable, rewritten: Collection[str]) -> list[ChainChange]:
+    """Return the chains that are new, differ or are deleted, and those in ``rewritten`` even if they are equal."""
+    changes = (ChainChange(name, before.chains.get(name), after.chains.get(name))
+               for name in {**after.chains, **before.chains})
+    return [change for change in changes if change.before != change.after or change.name in rewritten]
+
+
+def _common_chain_edits(changes: Sequence[ChainChange], part: DesiredPart) -> list[ChainEdit]:
+    """Return an edit for each shared or base chain that stays. It can have foreign rules, so it is never flushed."""
+    common = part.common_chains
+    return [_edit(change.name, change.before.rules, change.after.rules, part) for change in changes
+            if change.name in common and change.before and change.after and not change.is_replaced]
 
 
 def _edit(name: str, before: Sequence[str], after: Sequence[str], part: DesiredPart) -> ChainEdit:
