@@ -40,6 +40,8 @@ _LOAD_MESSAGES = 2000
 _REFUSED = 4
 #: A command of nft that names a rule by its handle.
 _RULE_COMMAND = re.compile(r"(?m)^(\w+ rule (\S+) (\S+) \S+ (?:handle|position) )(\d+)")
+#: The kernel counts handles from 1, so no rule of a copy has this one.
+_UNUSED_HANDLE = 2**62
 
 _Result = TypeVar("_Result")
 
@@ -67,7 +69,8 @@ def write_through_copy(argv: Sequence[str], text: str, inputs: Sequence[TableInp
         by_table = _in_copy(originals, stand_ins, lambda link: _record(link, originals, argv, text))
         messages: list[Message] = []
         for asked, original, changes in zip(inputs, originals, by_table):
-            for subject in asked.unasked(changes):
+            subject = next(iter(asked.unasked(changes)), None)
+            if subject is not None:
                 raise ToolError(f"the changes of {' '.join(argv)} were not written: they concern {subject} in table "
                                 f"{asked.family} {asked.table}, which its input does not ask for", argv, _REFUSED)
             messages += [*_flushes(asked, original.reader.table), *changes]
@@ -158,23 +161,47 @@ def _targets(table: RawTable) -> Iterator[str]:
         yield from (verdict_in(element.get(nf.ELEMENT_DATA, b""))[1] for element in raw_set.elements.values())
 
 
+class _RuleHandles:
+    """The handles of one table's rules. The kernel gives a copied rule another handle than it has on the node."""
+
+    def __init__(self, original: RawTable, copy: RawTable) -> None:
+        #: The handle on the node, by the handle in the copy. Both are as netlink has them.
+        self.on_node: dict[bytes, bytes] = {}
+        self._in_copy: dict[int, int] = {}
+        for name, chain in original.chains.items():
+            for rule, copied_rule in zip(chain.rules, copy.chains[name].rules):
+                handle, copied_handle = rule[nf.RULE_HANDLE], copied_rule[nf.RULE_HANDLE]
+                self.on_node[copied_handle] = handle
+                self._in_copy[int.from_bytes(handle, "big")] = int.from_bytes(copied_handle, "big")
+
+    def in_copy(self, handle: int) -> int:
+        """Return the handle of a rule's copy. For a rule that no longer exists, one that the copy lacks, too."""
+        return self._in_copy.get(handle, _UNUSED_HANDLE)
+
+
+def _with_handles_of_copy(text: str, handles: Mapping[tuple[str, str], _RuleHandles]) -> str:
+    """Return the input of nft, so that it names the copies of the rules. ``handles``: by family and table."""
+    def translate(command: re.Match[str]) -> str:
+        start, family, table, handle = command.groups()
+        if (family, table) not in handles:
+            return f"{start}{_UNUSED_HANDLE}"
+        return f"{start}{handles[family, table].in_copy(int(handle))}"
+
+    return _RULE_COMMAND.sub(translate, text)
+
+
 def _record(link: Netlink, originals: Sequence[_Original], argv: Sequence[str], text: str) -> list[list[Message]]:
     """Run a tool in the copy, and return for each table the messages that make the same change on the node."""
-    readers = {(scope.family, scope.table): TableReader(link, Scope(scope.family, scope.table))
-               for scope, *_rest in originals}
+    on_node = {(original.scope.family, original.scope.table): original.reader.table for original in originals}
+    readers = {place: TableReader(link, Scope(*place)) for place in on_node}
     before = {place: reader.read() for place, reader in readers.items()}
-    #: For each table, the handles of the node's rules by those of their copies.
-    handles = {place: {copied[nf.RULE_HANDLE]: rule[nf.RULE_HANDLE]
-                       for name, chain in original.reader.table.chains.items()
-                       for copied, rule in zip(before[place].chains[name].rules, chain.rules)}
-               for place, original in zip(readers, originals)}
-    in_copy = {(*place, int.from_bytes(on_node, "big")): int.from_bytes(copied, "big")
-               for place, pairs in handles.items() for copied, on_node in pairs.items()}
-    # A rule that no longer exists gets a handle that the copy does not have either.
-    run_tool(argv, _RULE_COMMAND.sub(
-        lambda command: command[1] + str(in_copy.get((command[2], command[3], int(command[4])), 2**62)), text))
-    return [[message for step in Transaction(*place, handles[place]).steps(before[place], reader.read())
-             for message in step] for place, reader in readers.items()]
+    handles = {place: _RuleHandles(table, before[place]) for place, table in on_node.items()}
+    run_tool(argv, _with_handles_of_copy(text, handles))
+    by_table = []
+    for place, reader in readers.items():
+        steps = Transaction(*place, handles[place].on_node).steps(before[place], reader.read())
+        by_table.append([message for step in steps for message in step])
+    return by_table
 
 
 def _flushes(asked: TableInput, table: RawTable) -> list[Message]:
