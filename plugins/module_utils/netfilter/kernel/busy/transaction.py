@@ -30,12 +30,14 @@ from .raw_table import RawChain, RawSet, RawTable
 
 _NEW = nf.CREATE | nf.EXCLUSIVE
 #: The attributes of a set that describe it. The others are computed by the kernel.
-_SET_DECLARATION = (3, 4, 5, 6, 7, 8, 9, 11, 12, 13, 15, 17, 18)
+_SET_DECLARATION = (nf.SET_FLAGS, nf.SET_KEY_TYPE, nf.SET_KEY_LENGTH, nf.SET_DATA_TYPE, nf.SET_DATA_LENGTH,
+                    nf.SET_POLICY, nf.SET_DESCRIPTION, nf.SET_TIMEOUT, nf.SET_GC_INTERVAL, nf.SET_USER_DATA,
+                    nf.SET_OBJECT_TYPE, nf.SET_EXPRESSION, nf.SET_EXPRESSIONS)
 #: An attribute holds at most 64 kB.
 _ELEMENT_BYTES = 50_000
 #: By expression, an attribute that the kernel sends even if it is zero, and then refuses: a timeout for a set without
 #: timeouts, and flags for statements that have none, such as the one that clamps the MSS.
-_REFUSED_IF_ZERO = {"dynset": 6, "exthdr": 5, "osf": 3}
+_REFUSED_IF_ZERO = {"dynset": nf.DYNSET_TIMEOUT, "exthdr": nf.EXTHDR_FLAGS, "osf": nf.OSF_FLAGS}
 _FIELD_OFFSET, _FIELD_LENGTH = 3, 4
 _COMPARISON, _COMPARED_VALUE = 2, 3
 _PROTOCOL, _PROTOCOL_FLAGS, _INVERTED = 1, 2, 2
@@ -65,10 +67,7 @@ class Transaction:
         if not old.fields or _flags(old) != _flags(new):
             yield [self._message(nf.NEW_TABLE, nf.CREATE, number(nf.TABLE_FLAGS, _flags(new))
                                  + encode(new.fields, nf.TABLE_USER_DATA))]
-        chains = {name: chain for name, chain in old.chains.items() if name in new.chains
-                  and chain.fields[nf.CHAIN_HANDLE] == new.chains[name].fields[nf.CHAIN_HANDLE]}
-        sets = {name: old_set for name, old_set in old.sets.items() if name in new.sets
-                and old_set.fields[nf.SET_HANDLE] == new.sets[name].fields[nf.SET_HANDLE]}
+        chains, sets = _kept_chains(old, new), _kept_sets(old, new)
         self._bound = {name: chain for name, chain in new.chains.items()
                        if number_of(chain.fields, nf.CHAIN_FLAGS) & nf.BINDING}
         yield list(self._deletions(old, new, chains, sets))
@@ -146,7 +145,7 @@ class Transaction:
         for element in elements:
             if len(parts[-1]) > _ELEMENT_BYTES:
                 parts.append(bytearray())
-            parts[-1] += attribute(1 | nf.NESTED, element)
+            parts[-1] += attribute(nf.LIST_ITEM | nf.NESTED, element)
         for part in filter(None, parts):
             yield self._message(kind, nf.CREATE if kind == nf.NEW_ELEMENTS else 0,
                                 selector + attribute(nf.SET_ELEMENTS | nf.NESTED, bytes(part)))
@@ -208,6 +207,18 @@ class Transaction:
         return kind, flags, self._request + body
 
 
+def _kept_chains(old: RawTable, new: RawTable) -> dict[str, RawChain]:
+    """Return the old chains that still exist. One that was deleted and created again has another handle."""
+    return {name: chain for name, chain in old.chains.items()
+            if name in new.chains and chain.fields[nf.CHAIN_HANDLE] == new.chains[name].fields[nf.CHAIN_HANDLE]}
+
+
+def _kept_sets(old: RawTable, new: RawTable) -> dict[str, RawSet]:
+    """Return the old sets that still exist, with the same handle."""
+    return {name: old_set for name, old_set in old.sets.items()
+            if name in new.sets and old_set.fields[nf.SET_HANDLE] == new.sets[name].fields[nf.SET_HANDLE]}
+
+
 def _flags(table: RawTable) -> int:
     """Return the flags of a table without those that tie it to a process."""
     return number_of(table.fields, nf.TABLE_FLAGS) & nf.DORMANT
@@ -243,6 +254,6 @@ def _expressions(rule: Fields, anonymous: Mapping[str, tuple[bytes, int]]) -> by
         # The statement that removes a TCP option concerns no field of that option.
         if name == "exthdr" and not number_of(data, _FIELD_LENGTH):
             del data[_FIELD_OFFSET], data[_FIELD_LENGTH]
-        encoded.append(attribute(1 | nf.NESTED, attribute(1, name.encode() + b"\0")
-                                 + attribute(2 | nf.NESTED, encode(data))))
+        encoded.append(attribute(nf.LIST_ITEM | nf.NESTED, attribute(nf.EXPRESSION_NAME, name.encode() + b"\0")
+                                 + attribute(nf.EXPRESSION_DATA | nf.NESTED, encode(data))))
     return b"".join(encoded)
