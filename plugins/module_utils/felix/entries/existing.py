@@ -3,8 +3,25 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Finds the entries that a node has.
 
-Entries come from the rules first, because Felix may have written these since the last run. The record of
-that run stands in for a family that was flushed. Otherwise it adds only what leaves the rules as they are.
+Entries come from the rules first, because Felix may have written these since the last run. But rules do not show
+everything, so the record of that run can add to them:
+
+====================================================  ============================  ===================================
+case                                                  example                       result
+====================================================  ============================  ===================================
+A family has no chains                                ``iptables -F``, a reboot     the rules of the record stand in
+The rules show another entry than after that run      Felix has deleted a range     the rules decide
+The rules show the same, but the record has more      a mapping that lost its       the record's entry, if it fits
+                                                      external address to another
+The rules show a setting as after that run, or never  ``nat_port_range`` while no   the record's setting, if it fits
+                                                      pool masquerades
+The rules show another value of a setting             Felix has another port range  the rules decide
+The rules no longer show a setting                    the last rule is gone         the record's setting, if it fits
+The record has ``dataplane``                          eBPF, with an empty chain     the record's dataplane, if it fits
+====================================================  ============================  ===================================
+
+A value fits if the rules rendered with it show the same entries, settings, families and empty parts as the node's
+rules. So apart from a flush, the record never brings back a rule that another program has removed.
 """
 
 from __future__ import annotations

@@ -71,6 +71,10 @@ def _merge_one_number(previous: list[ApiObject], ports: list[ApiObject], live: l
 
     If TCP and UDP share the number, kubectl compares the ports in pairs from the last to the first. The API server then
     applies all differences to the first port with the number, and a removal to all of them.
+
+    For example, a Service has ``dns`` (53/UDP) and ``dns-tcp`` (53/TCP), both with the target port 53. A manifest
+    changes only that of ``dns-tcp`` to 5353. The pair of ``dns-tcp`` gives the patch ``{"targetPort": 5353}``, which is
+    applied to ``dns``. So UDP goes to 5353 and TCP stays at 53, and a preview must show that.
     """
     removals = [dict.fromkeys(old.keys() - new.keys()) for old, new in zip(previous[::-1], ports[::-1])]
     patches = [patch for patch in removals if patch]
