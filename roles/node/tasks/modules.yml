@@ -1,6 +1,6 @@
 ---
 # A configuration that an earlier run has stored would undo this run. So the modules update it, under the same lock and
-# guard as their rules, and forget.yml deletes it at the end.
+# guard as their rules, and persistence.yml deletes it at the end.
 - name: Look for last-applied configurations
   metal.nodenet.node_agent:
     state: forgotten

@@ -5,7 +5,7 @@
 - name: Install packages, load the kernel module and set sysctls
   metal.nodenet.prepare_node:
     # With node_rules_follow, the caller runs after_rules.yml when it has written the rules.
-    stage: "{{ 'before_rules' if node_rules_follow | default(fleet_rules_follow | default(false)) else 'alone' }}"
+    stage: "{{ 'before_rules' if node_rules_follow | default(false) else 'alone' }}"
     install: "{{ prerequisites_install }}"
     packages: "{{ prerequisites_packages }}"
     iptables: "{{ prerequisites_iptables }}"

@@ -1,3 +1,0 @@
----
-- name: Stop restoring after reboots and flushes
-  ansible.builtin.import_tasks: persistence.yml
