@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 
+from ansible.module_utils.parsing.convert_bool import boolean
+
 from ...module_utils.messages import short_repr
 
 #: What messages call each kind.
@@ -40,7 +42,16 @@ def probe_steps(probes: Any) -> Iterator[dict[str, Any]]:
         for key in _REPEATS:
             if not str(probe.get(key, 0)).replace(".", "", 1).isdecimal():
                 raise ValueError(f"{where}.{key}: {short_repr(probe[key])} is not a number of 0 or more")
+        _validates_certificates(probe, where)
         yield from ({"position": index, "kind": kind} for kind in KINDS if kind in probe)
+
+
+def _validates_certificates(probe: Mapping[str, Any], where: str = "nodenet_probes") -> bool:
+    value = probe.get("validate_certs")
+    try:
+        return value is None or bool(boolean(value))
+    except TypeError:
+        raise ValueError(f"{where}.validate_certs: {short_repr(value)} is neither true nor false") from None
 
 
 def call_of(probe: Mapping[str, Any], kind: str) -> ProbeCall:
@@ -55,5 +66,5 @@ def call_of(probe: Mapping[str, Any], kind: str) -> ProbeCall:
     if kind == "url":
         return ProbeCall("ansible.builtin.uri", {
             "url": probe["url"], "timeout": 5, "status_code": probe.get("status_code", 200),
-            "validate_certs": probe.get("validate_certs", True)}, int(retries) + 1, delay)
+            "validate_certs": _validates_certificates(probe)}, int(retries) + 1, delay)
     return ProbeCall("ansible.builtin.command", {"argv": probe["command"]}, int(retries) + 1, delay)

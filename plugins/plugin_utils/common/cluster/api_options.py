@@ -78,7 +78,8 @@ class ApiOptions:
     def verifies_server(self) -> bool:
         """Whether the certificate of the server is verified."""
         if self.get("validate_certs") is None:
-            return not self.context.cluster.get("insecure-skip-tls-verify")
+            # As with kubectl, an authority in the options replaces both fields of the kubeconfig.
+            return bool(self.get("ca_cert")) or self.context.cluster.get("insecure-skip-tls-verify") is not True
         return str(self.get("validate_certs")).lower() not in ("0", "false", "no")
 
     def impersonation(self) -> list[tuple[str, str]]:

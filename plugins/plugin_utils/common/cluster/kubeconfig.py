@@ -18,6 +18,8 @@ from ....module_utils.files.content import InputError, read_text
 from ....module_utils.messages import one_line, short_repr
 
 _PATHS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
+#: The texts that restrict whom the client trusts, how it connects, and which rights it has.
+_TEXTS = ("certificate-authority", "certificate-authority-data", "tls-server-name", "proxy-url", "as")
 
 
 class _Loader(yaml.SafeLoader):
@@ -119,8 +121,37 @@ def read_context(source: str | Mapping[str, Any], name: str = "") -> KubeContext
         if key not in entries:
             raise ClusterFileError(f"kubeconfig {title}: there is no {key[0]} {short_repr(key[1])}" if name else
                                    f"kubeconfig {title} has no current-context. Select a context")
-    return KubeContext(title, cluster, entries["cluster", cluster], user, entries.get(("user", user), {}),
-                       files.get(("user", user), ""), namespace)
+    return _with_checked_types(KubeContext(title, cluster, entries["cluster", cluster], user,
+                                           entries.get(("user", user), {}), files.get(("user", user), ""), namespace))
+
+
+def _with_checked_types(context: KubeContext) -> KubeContext:
+    """Return a context whose switches are booleans. A wrong type in a security setting raises ``ClusterFileError``.
+
+    Otherwise the text ``false`` would switch a setting on, and a name that YAML reads as false would count as not set.
+    """
+    of_cluster = f"kubeconfig {context.title}: cluster {one_line(context.cluster_name)}"
+    of_user = f"kubeconfig {context.title}: user {one_line(context.user_name)}"
+    for subject, entry in ((of_cluster, context.cluster), (of_user, context.user)):
+        for field in _TEXTS:
+            if entry.get(field) not in (None, "") and not entry[field]:
+                raise ClusterFileError(f"{subject}: {field}: {short_repr(entry[field])} is not a text")
+    user = context.user
+    if user.get("exec"):
+        user = {**user, "exec": _with_switch(user["exec"], "provideClusterInfo", of_user)}
+    return context._replace(cluster=_with_switch(context.cluster, "insecure-skip-tls-verify", of_cluster), user=user)
+
+
+def _with_switch(entry: dict[str, Any], field: str, subject: str) -> dict[str, Any]:
+    value = entry.get(field)
+    if value is None or isinstance(value, bool):
+        return entry
+    # kubectl reads n as false, and PyYAML as a text.
+    if value in ("n", "N"):
+        return {**entry, field: False}
+    # A longer value can be a credential in the wrong line.
+    shown = short_repr(value) if len(str(value)) <= len("false") else "the value"
+    raise ClusterFileError(f"{subject}: {field}: {shown} is not a boolean. Write true or false, without quotes")
 
 
 def checked_token(token: object, subject: str) -> str:
