@@ -12,7 +12,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 
-from ..netfilter.kernel.conntrack import FlowSelector, delete_flows, find_flows
+from ..netfilter.kernel.conntrack import Flow, FlowSelector, delete_flows, find_flows
 from ..runtime_files import read_runtime_file, write_runtime_file
 
 _FILE = "stale-flows"
@@ -50,9 +50,16 @@ def merge_selectors(*groups: Iterable[FlowSelector]) -> list[FlowSelector]:
     return list({frontend(one): one for group in groups for one in group}.values())
 
 
-def frontend(selector: FlowSelector) -> tuple[str, frozenset[str], int]:
+def reported_selectors(selectors: Iterable[FlowSelector], flows: Iterable[Flow]) -> list[FlowSelector]:
+    """Return the selectors for a result. Each floating IP has one for untranslated flows, which are rare."""
+    missed = {flow.destination[0] for flow in flows if flow.is_untranslated_udp}
+    return [selector for selector in selectors if not selector.untranslated or selector.addresses & missed]
+
+
+def frontend(selector: FlowSelector) -> tuple[str, frozenset[str], int, bool]:
     """Return a key for the frontend of a selector. A node port has all addresses of the node, which may change."""
-    return selector.family, selector.addresses if len(selector.addresses) == 1 else frozenset(), selector.port
+    addresses = selector.addresses if len(selector.addresses) == 1 else frozenset()
+    return selector.family, addresses, selector.port, selector.untranslated
 
 
 def _record(selectors: Sequence[FlowSelector], interrupted: bool) -> None:
@@ -62,7 +69,11 @@ def _record(selectors: Sequence[FlowSelector], interrupted: bool) -> None:
 
 
 def _to_json(selector: FlowSelector) -> dict[str, Any]:
-    return {**selector._asdict(), **{name: sorted(getattr(selector, name)) for name in _SETS}}
+    fields = {**selector._asdict(), **{name: sorted(getattr(selector, name)) for name in _SETS}}
+    if not selector.untranslated:
+        # The node agent can be of a release that does not know this field.
+        del fields["untranslated"]
+    return fields
 
 
 def _from_json(found: Mapping[str, Any]) -> FlowSelector:

@@ -49,11 +49,13 @@ class FlowSelector(NamedTuple):
     reason: str
     #: Endpoints in ``keep`` that no rule leads to any more. Their flows are deleted when they are gone.
     terminating: frozenset[Endpoint] = frozenset()
+    #: Select only the UDP flows, to any port, whose destination is not translated. They began before the rule for it.
+    untranslated: bool = False
 
     @property
     def protocol_name(self) -> str:
         """``udp`` or ``any``."""
-        return "udp" if self.port else "any"
+        return "udp" if self.port or self.untranslated else "any"
 
 
 class Flow(NamedTuple):
@@ -72,14 +74,22 @@ class Flow(NamedTuple):
     reply_destination: Endpoint = ("", 0)
     answered: bool = True
 
+    @property
+    def is_untranslated_udp(self) -> bool:
+        """Whether it is a UDP flow whose packets keep their destination."""
+        return self.protocol == UDP and self.reply_source == self.destination
+
 
 def find_flows(selectors: Sequence[FlowSelector]) -> list[Flow]:
     """Return all selected flows. Raises ``FlowError``."""
     flows: list[Flow] = []
     for family in dict.fromkeys(selector.family for selector in selectors):
-        keep = {(address, selector.port): selector.keep for selector in selectors if selector.family == family
+        of_family = [selector for selector in selectors if selector.family == family]
+        keep = {(address, selector.port): selector.keep for selector in of_family if not selector.untranslated
                 for address in selector.addresses}
-        flows += [flow for flow in list_flows(family) if _is_stale(flow, keep)]
+        translated = {address for selector in of_family if selector.untranslated for address in selector.addresses}
+        flows += [flow for flow in list_flows(family, b"" if keep else _IS_UDP)
+                  if _is_stale(flow, keep) or (flow.destination[0] in translated and flow.is_untranslated_udp)]
     return flows
 
 
