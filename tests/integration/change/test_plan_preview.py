@@ -19,8 +19,6 @@ from support.fleet import TOP, Fleet
 from support.node import node
 from support.playbooks import run_playbook
 
-pytestmark = pytest.mark.slow
-
 NAMES = ("node1", "node2")
 SECRET = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "login"}, "stringData": {"password": "hunter2"}}
 
@@ -91,6 +89,7 @@ def files_of(folder):
     return {path: path.read_bytes() for path in folder.rglob("*") if path.is_file()}
 
 
+@pytest.mark.slow
 def test_a_preview_equals_the_plan_after_the_change_and_ignores_drift(fleet):
     moved, unmasqueraded = endpoint_slice("10.244.1.6", "10.244.2.6"), pool(False)
     write_cluster(fleet, objects(proxy_config(), pool()))
@@ -118,6 +117,7 @@ def test_a_preview_equals_the_plan_after_the_change_and_ignores_drift(fleet):
     assert fleet.saves() == untouched[0]
 
 
+@pytest.mark.slow
 def test_an_archive_gives_the_preview_of_the_nodes(fleet):
     write_cluster(fleet, objects(proxy_config(), pool()))
     fleet.playbook("apply", node_calico_nat=True, kube_nat_masquerade_all=True).ok()
@@ -133,6 +133,7 @@ def test_an_archive_gives_the_preview_of_the_nodes(fleet):
     assert (diff_lines(fleet), summary(fleet)) == live
 
 
+@pytest.mark.slow
 def test_a_refused_effect_fails_its_manifest(offline):
     write_cluster(offline, objects(proxy_config()))
     harmless = manifest(offline, "db.yml", endpoint_slice("10.244.2.6", name="db-a", service_name="db"))
@@ -148,6 +149,7 @@ def test_a_refused_effect_fails_its_manifest(offline):
     offline.playbook("plan").failed("nodenet_access: none is only for")
 
 
+@pytest.mark.slow
 def test_a_new_service_may_wait_for_the_pods_of_its_deployment(offline):
     write_cluster(offline, objects(proxy_config(), {"kind": "EmptyKind", "metadata": {"name": "Pod"}}))
     new = manifest(offline, "new.yml", service("new", clusterIP="10.96.0.12", selector={"app": "new"}))
@@ -156,6 +158,7 @@ def test_a_new_service_may_wait_for_the_pods_of_its_deployment(offline):
     offline.playbook("plan", nodenet_proposed=f"{new},{pods}", nodenet_refuse=["rejected"]).ok()
 
 
+@pytest.mark.slow
 def test_a_change_of_the_configuration_shows_the_restart(offline):
     write_cluster(offline, objects(proxy_config()))
     offline.playbook("plan", nodenet_proposed=manifest(offline, "proxy.yml", proxy_config(mode="nftables"))).ok()
@@ -164,6 +167,7 @@ def test_a_change_of_the_configuration_shows_the_restart(offline):
     assert "ipv4 kube-proxy" in report(offline)
 
 
+@pytest.mark.slow
 def test_ipvs_mode_has_effects_and_no_rules(offline):
     write_cluster(offline, objects(proxy_config(mode="ipvs")))
     offline.playbook("plan", nodenet_proposed=manifest(offline, "web.yml", endpoint_slice())).ok()
@@ -172,6 +176,7 @@ def test_ipvs_mode_has_effects_and_no_rules(offline):
     assert not re.search("KUBE-S", report(offline) + report(offline, "html"))
 
 
+@pytest.mark.slow
 def test_a_recorded_node_in_ipvs_mode(offline):
     recording = TOP / "tests/conformance/ipvs/s03-node-port"
     for file in recording.glob("1.34.*"):
@@ -184,6 +189,7 @@ def test_a_recorded_node_in_ipvs_mode(offline):
     assert "its rules are not shown" in report(offline) and not diff_lines(offline)
 
 
+@pytest.mark.slow
 def test_the_api_gives_pods_managers_and_the_default_namespace(offline):
     managed = service(namespace="shop", clusterIP="10.96.0.20", selector={"app": "old"}, externalIPs=["203.0.113.1"])
     managed["metadata"]["managedFields"] = [{"manager": "helm", "operation": "Update", "fieldsType": "FieldsV1",

@@ -112,14 +112,11 @@ def carry_out(agent, arguments, is_rolled_back):
         assert not result.get("failed"), result["msg"]
 
 
-@pytest.mark.slow
-@pytest.mark.timeout(900)
-@pytest.mark.parametrize("seed", [seed if seed == 1 else pytest.param(seed, marks=pytest.mark.slow) for seed in SEEDS])
-def test_the_same_rules_through_copies_and_an_exact_ledger(seed, tmp_path):
+def compare_rounds(seed, count, tmp_path):
     with ExitStack() as stack:
         quiet, _idle = prepared(stack, tmp_path / "quiet")
         busy, neighbour = prepared(stack, tmp_path / "busy")
-        for number, (arguments, is_rolled_back) in enumerate(random_rounds(seed)):
+        for number, (arguments, is_rolled_back) in enumerate(list(random_rounds(seed))[:count]):
             before = own_content(quiet.node)
             carry_out(quiet, arguments, is_rolled_back)
             with through_copies(), neighbour.running(seed * ROUNDS_OF_A_SEED + number):
@@ -127,4 +124,15 @@ def test_the_same_rules_through_copies_and_an_exact_ledger(seed, tmp_path):
             expected = own_content(quiet.node)
             assert own_content(busy.node) == expected, f"round {number}: {arguments}"
             assert expected == before or not is_rolled_back, f"round {number} is not rolled back: {arguments}"
-        assert neighbour.changes >= ROUNDS_OF_A_SEED
+        assert neighbour.changes >= count
+
+
+def test_each_module_writes_the_same_rules_through_a_copy(tmp_path):
+    compare_rounds(1, len(INPUTS), tmp_path)
+
+
+@pytest.mark.slow
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("seed", SEEDS)
+def test_the_same_rules_through_copies_and_an_exact_ledger(seed, tmp_path):
+    compare_rounds(seed, ROUNDS_OF_A_SEED, tmp_path)

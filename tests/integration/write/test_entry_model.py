@@ -129,7 +129,7 @@ class Scenario:
         self.compare()
 
 
-@pytest.mark.slow
+@pytest.mark.sampled(every=2)
 @pytest.mark.parametrize(("module", "dataplane", "remember"), [
     (service_loop_block, "iptables", True), (calico_masq, "nftables", False)], ids=["cidrs", "pools"])
 def test_a_short_sequence(nft_agent, module, dataplane, remember):
