@@ -10,6 +10,7 @@ AREA ?=
 PART ?= 1/1
 SCENARIO ?=
 TESTS ?=
+STEPS ?=
 RELEASE ?= bookworm
 BACKEND ?= nft
 DATAPLANE ?= iptables
@@ -54,7 +55,8 @@ help:
 	@echo "                Run those of the Calico modules on Calico's nftables dataplane: DATAPLANE=nftables"
 	@echo "make acceptance Follow docs/molecule.md and docs/ci.md in a new repository. Needs root and micromamba"
 	@echo "make matrix     Run the scenarios on all supported Debian releases, with both backends. 2 hours, needs root"
-	@echo "make versions   Test the oldest and newest ansible-core, the oldest libraries and Python. Needs root and micromamba"
+	@echo "make versions   Test each supported ansible-core, the oldest libraries and Python. Needs root and micromamba"
+	@echo "                Run some: STEPS=\"short sanity-2.18\", see tests/tools/versions.sh"
 	@echo "make lab        Test over SSH on a real API server and three nodes with kube-proxy. Needs root and micromamba"
 	@echo "                Run one file: TESTS=tests/lab/test_readme_audit.py"
 	@echo "make vm         Test IPVS mode and a freshly booted node, on Debian's kernel in QEMU. Needs root and micromamba"
@@ -112,7 +114,7 @@ matrix: molecule
 
 versions:
 	@$(TOP)/tests/tools/setup.sh slow
-	@$(TOP)/tests/tools/versions.sh
+	@$(TOP)/tests/tools/versions.sh $(STEPS)
 
 lab:
 	@$(TOP)/tests/tools/setup.sh lab

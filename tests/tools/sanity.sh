@@ -4,7 +4,7 @@
 # ansible-test requires a git repository whose path ends in ansible_collections/metal/nodenet, so the script creates a
 # copy with the files that git tracks or would add. $VENV/ansible-test keeps the virtual environments of the tests.
 #
-# check.sh runs this script. The Makefile sets PATH and VENV.
+# check.sh and versions.sh run this script. The Makefile sets PATH and VENV.
 set -euo pipefail
 
 top=$(cd "$(dirname "$0")/../.." && pwd -P)

@@ -1,29 +1,74 @@
 #!/usr/bin/env bash
-# Tests the collection with other versions than those of this machine:
+# Tests the collection with other versions than those of this machine.
 #
+#   versions.sh [STEP...]   default: all steps
+#   versions.sh --list      prints the steps
+#
+#   short        the oldest and the newest supported ansible-core. Runs a few plays that need Ansible's private names
 #   oldest       the oldest supported ansible-core. Runs the demo, and tests of the playbooks, roles and modules
 #   libraries    urllib3 in the version of Debian 12. Runs the tests of the way to the API server
 #   controller   the newest ansible-core, with the Python of Debian 13. Runs unit tests and tests of plugins with
 #                ansible-playbook, in a container without network access. Then builds an execution environment, and
 #                runs the demo in it
 #   node         the oldest supported Python and iptables, those of Debian 11. Runs the scenario kube_nat
+#   sanity-2.N   the tests of "ansible-test sanity" of this ansible-core
 #
+# An ansible-core is supported if it has a file in tests/sanity.
 # The Makefile runs this script. It sets PATH, VENV and ANSIBLE_COLLECTIONS_PATH, and runs setup.sh first.
 set -euo pipefail
 
 top=$(cd "$(dirname "$0")/../.." && pwd -P)
+mapfile -t supported < <(printf '%s\n' "$top"/tests/sanity/ignore-*.txt | sed 's/.*ignore-//; s/.txt$//' | sort -V)
+all_steps=(short oldest libraries controller node "${supported[@]/#/sanity-}")
+if [ "${1:-}" = --list ]; then
+    printf '%s\n' "${all_steps[@]}"
+    exit 0
+fi
+
 : "${VENV:?use make}"
+# All supported versions of ansible-core run on it.
+controller_python=3.13.16
 controller=trixie
 node=bullseye
 packages=$VENV/$controller
 environment=localhost/nodenet-environment:$controller
 mounted=/collections/ansible_collections/metal/nodenet
 
-section() { printf '\n=== %s\n' "$1"; }
+# shellcheck source=tests/tools/sections.sh
+. "$top/tests/tools/sections.sh"
+
+# use_ansible VERSION: puts a virtual environment with this ansible-core first in PATH. Call it in a subshell.
+use_ansible() {
+    local folder=$VENV/controllers/$1 python
+    if [ ! -e "$folder/.complete" ]; then
+        python=$(cd "$top/tests" &&
+            python -c "from live.binaries import binary; print(binary('python3', '$controller_python'))")
+        "$python" -m venv --clear "$folder"
+        "$folder/bin/python" -m pip install --no-compile --quiet --disable-pip-version-check "ansible-core==$1.*" \
+            netaddr jmespath pytest pytest-timeout hypothesis markdown-it-py
+        echo "$VENV/collections" >"$folder/lib/python${controller_python%.*}/site-packages/metal_nodenet.pth"
+        touch "$folder/.complete"
+    fi
+    PATH=$folder/bin:$PATH
+    ansible --version | sed -n 1p
+}
+
+# A change window, an audit, the roles, the time limit, and the selection by tags.
+test_short() (
+    use_ansible "$1"
+    cd "$top/tests/integration"
+    pytest -q -m 'not slow' change/test_fleet_apply.py change/test_fleet_stuck.py change/test_playbook_tags.py \
+        diagnose/test_fleet_verify.py write/test_roles.py
+)
+
+test_sanity() (
+    use_ansible "$1"
+    "$top/tests/tools/sanity.sh"
+)
 
 # Only a selection, because all tests of playbooks would take too long.
 test_oldest_ansible() (
-    PYTHONPATH=$(python "$top/tests/tools/other_ansible.py" 2.18)
+    PYTHONPATH=$(python "$top/tests/tools/other_ansible.py" "${supported[0]}")
     export PYTHONPATH
     "$top/tests/tools/check.sh" demo
     cd "$top/tests/integration"
@@ -82,29 +127,61 @@ build_environment() {
     rm -rf "$context"
 }
 
-section 'the oldest ansible-core'
-test_oldest_ansible
-section 'the oldest libraries'
-test_oldest_libraries
-mkdir -p "$packages"
-# two lines, see build.sh
-mapfile -t image < <("$top/playbooks/molecule/containers/image/build.sh" "$controller")
-[ "${#image[@]}" = 2 ]
-section "the newest ansible-core on Debian $controller"
-install_packages
-in_container 'python3 -m ansible playbook --version'
-section 'pytest: unit tests, and tests of plugins with ansible-playbook'
-in_container 'python3 -m pytest -p no:cacheprovider -q -n 2 tests/unit/plugin_utils tests/unit/connection \
-    tests/unit/filter tests/unit/cluster tests/integration/write/test_ansible.py \
-    tests/integration/write/test_netns_connection.py \
-    tests/integration/diagnose/test_fleet_verify.py::test_a_failed_node_hides_no_result'
-section 'ansible-builder: an execution environment'
-build_environment
-section 'the demo, in the execution environment'
-CONTAINERS_CONF=${image[1]} podman run --rm --privileged --user 0 --network none \
-    --env ANSIBLE_CALLBACK_RESULT_FORMAT=yaml --env ANSIBLE_LOCALHOST_WARNING=false "$environment" \
-    ansible-runner run /tmp/demo --playbook metal.nodenet.demo \
-    --inventory /usr/share/ansible/collections/ansible_collections/metal/nodenet/playbooks/demo_inventory.yml
-podman image rm "$environment"
-section "a node with Debian $node"
-NODENET_DEBIAN_RELEASE=$node "$top/tests/tools/molecule.sh" kube_nat
+test_controller() {
+    mkdir -p "$packages"
+    # two lines, see build.sh
+    mapfile -t image < <("$top/playbooks/molecule/containers/image/build.sh" "$controller")
+    [ "${#image[@]}" = 2 ]
+    section "the newest ansible-core on Debian $controller"
+    install_packages
+    in_container 'python3 -m ansible playbook --version'
+    section 'pytest: unit tests, and tests of plugins with ansible-playbook'
+    in_container 'python3 -m pytest -p no:cacheprovider -q -n 2 tests/unit/plugin_utils tests/unit/connection \
+        tests/unit/filter tests/unit/cluster tests/integration/write/test_ansible.py \
+        tests/integration/write/test_netns_connection.py \
+        tests/integration/diagnose/test_fleet_verify.py::test_a_failed_node_hides_no_result'
+    section 'ansible-builder: an execution environment'
+    build_environment
+    section 'the demo, in the execution environment'
+    CONTAINERS_CONF=${image[1]} podman run --rm --privileged --user 0 --network none \
+        --env ANSIBLE_CALLBACK_RESULT_FORMAT=yaml --env ANSIBLE_LOCALHOST_WARNING=false "$environment" \
+        ansible-runner run /tmp/demo --playbook metal.nodenet.demo \
+        --inventory /usr/share/ansible/collections/ansible_collections/metal/nodenet/playbooks/demo_inventory.yml
+    podman image rm "$environment"
+}
+
+[ $# != 0 ] || set -- "${all_steps[@]}"
+for step; do
+    if [[ " ${all_steps[*]} " != *" $step "* ]]; then
+        echo "STEPS can have ${all_steps[*]}, but not $step." >&2
+        exit 2
+    fi
+done
+trap 'end_sections "$?"' EXIT
+for step; do
+    case $step in
+        short)
+            for version in "${supported[0]}" "${supported[-1]}"; do
+                section "a few plays with ansible-core $version"
+                test_short "$version"
+            done
+            ;;
+        oldest)
+            section 'the oldest ansible-core'
+            test_oldest_ansible
+            ;;
+        libraries)
+            section 'the oldest libraries'
+            test_oldest_libraries
+            ;;
+        controller) test_controller ;;
+        node)
+            section "a node with Debian $node"
+            NODENET_DEBIAN_RELEASE=$node "$top/tests/tools/molecule.sh" kube_nat
+            ;;
+        sanity-*)
+            section "ansible-test: all sanity tests of ansible-core ${step#sanity-}"
+            test_sanity "${step#sanity-}"
+            ;;
+    esac
+done

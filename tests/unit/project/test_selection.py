@@ -90,37 +90,60 @@ def test_each_guarantee_has_a_fast_test_that_contributors_can_find() -> None:
     assert {(int(number), path, name) for number, path, name in rows} == tests
 
 
-def _ci(top: Path, turn: str, *, elapsed: int = 0, failing: str = "nothing") -> tuple[int, list[str]]:
+def _ci(top: Path, day: str, *, elapsed: int = 0, failing: str = "nothing") -> tuple[int, list[str]]:
     """Run a copy of .ci/run with a make that only records its arguments. Return the exit code and the records."""
-    for path in (".ci/run", "tests/tools/sections.sh"):
-        (top / path).parent.mkdir(parents=True)
+    for path in (".ci/run", "tests/tools/sections.sh", "tests/tools/versions.sh", "tests/sanity/ignore-2.18.txt"):
+        (top / path).parent.mkdir(parents=True, exist_ok=True)
         shutil.copy(TOP / path, top / path)
     (top / "molecule/fleet").mkdir(parents=True)
     (top / "molecule/fleet/molecule.yml").touch()
     (top / "make").write_text(f'#!/bin/sh\necho "$*" >>{top}/calls\n[ "$1" != {failing} ]\n')
     (top / "make").chmod(0o755)
     environment = {**os.environ, "PATH": f"{top}:{os.environ['PATH']}", "SECONDS": str(elapsed)}
-    done = subprocess.run(["bash", top / ".ci/run", turn], env=environment, capture_output=True, check=False)
+    done = subprocess.run(["bash", top / ".ci/run", day], env=environment, capture_output=True, check=False)
     return done.returncode, (top / "calls").read_text().splitlines()
 
 
-@pytest.mark.parametrize(("minute", "seconds_left"), [(30, 18 * 60), (47, 3 * 60), (60, 3 * 60)])
+@pytest.mark.parametrize(("minute", "seconds_left"), [(30, 13 * 60), (42, 3 * 60), (60, 3 * 60)])
 def test_ci_ends_with_the_changed_areas_in_the_time_that_is_left(tmp_path, minute, seconds_left) -> None:
     started = time.time()
-    code, calls = _ci(tmp_path, "14", elapsed=minute * 60)
+    code, calls = _ci(tmp_path, "2026-01-01", elapsed=minute * 60)
     command, _equals, deadline = calls[-1].rpartition("=")
-    assert (code, command) == (0, "slow-changed PART=3/12 DEADLINE")
-    assert "slow PART=3/12" in calls
+    assert (code, command) == (0, "slow-changed PART=7/12 DEADLINE")
+    assert "slow PART=7/12" in calls
     assert started - 2 <= int(deadline) - seconds_left <= time.time() + 2
 
 
-@pytest.mark.parametrize("failing", ["slow-changed", "slow", "lint"])
+@pytest.mark.parametrize("failing", ["slow-changed", "slow", "lint", "versions"])
 def test_ci_fails_if_a_step_fails(tmp_path, failing) -> None:
-    code, calls = _ci(tmp_path, "0", failing=failing)
+    code, calls = _ci(tmp_path, "2026-01-02", failing=failing)
     assert code == 1
     assert calls[-1].startswith("slow-changed ")
 
 
-def test_the_run_of_all_turns_has_all_slow_tests_once(tmp_path) -> None:
+def test_the_run_of_all_dates_has_all_slow_tests_once(tmp_path) -> None:
     code, calls = _ci(tmp_path, "all")
     assert (code, [call for call in calls if call.startswith("slow")]) == (0, ["slow"])
+    assert "versions STEPS=sanity-2.18" in calls
+
+
+def _listed(*day: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run([TOP / ".ci/run", "--list", *day], capture_output=True, text=True, check=False)
+
+
+def test_the_date_selects_the_rotation_and_some_commands_always_run() -> None:
+    first, second = (set(_listed(day).stdout.splitlines()) for day in ("2026-01-01", "2026-01-02"))
+    for command in ("test", "lint", "versions STEPS=short", "molecule SCENARIO=node"):
+        assert f"  make {command}" in first & second
+    assert "  make slow PART=7/12" in first - second
+    assert "  make slow PART=8/12" in second - first
+    # Midnight can pass.
+    before, default, after = time.gmtime(), _listed().stdout, time.gmtime()
+    assert default in {_listed(time.strftime("%Y-%m-%d", moment)).stdout for moment in (before, after)}
+
+
+@pytest.mark.parametrize("day", ["573", "2026-02-30"])
+def test_ci_refuses_what_is_no_date(day) -> None:
+    done = _listed(day)
+    assert (done.returncode, done.stdout) == (2, "")
+    assert f"not {day}" in done.stderr
