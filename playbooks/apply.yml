@@ -47,6 +47,9 @@
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
+    - name: Gather facts if a variable uses them
+      ansible.builtin.import_tasks: tasks/gather_facts.yml
+
     - name: Read the cluster, and compare it with the plan
       nodenet_start:
         window: "{{ fleet_window }}"

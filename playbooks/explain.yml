@@ -37,6 +37,9 @@
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
+    - name: Gather facts if a variable uses them
+      ansible.builtin.import_tasks: tasks/gather_facts.yml
+
     - name: Look up the source and the destination
       metal.nodenet.explain_step:
         source: "{{ source | default('') }}"

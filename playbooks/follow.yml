@@ -27,6 +27,9 @@
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
+    - name: Gather facts if a variable uses them
+      ansible.builtin.import_tasks: tasks/gather_facts.yml
+
     - name: Check the variables
       metal.nodenet.change_step:
         step: check_variables

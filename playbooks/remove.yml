@@ -19,6 +19,9 @@
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
+    - name: Gather facts if a variable uses them
+      ansible.builtin.import_tasks: tasks/gather_facts.yml
+
 - name: Remove
   hosts: "{{ fleet_hosts }}"
   strategy: linear

@@ -20,6 +20,12 @@
     - name: Check the version of ansible-core
       ansible.builtin.import_tasks: ../roles/node/tasks/check_ansible.yml
 
+    - name: Gather facts if a variable uses them
+      ansible.builtin.import_tasks: tasks/gather_facts.yml
+      vars:
+        # A rollback is urgent, and uses no option of a module.
+        fleet_only_variables: [node_state_dir]
+
     - name: Start the run
       nodenet_start:
         rolls_back: true

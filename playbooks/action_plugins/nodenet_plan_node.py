@@ -12,6 +12,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.change.preview.host 
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import FINISHED
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import OUTLOOK, Recorder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_node_values
 
 
 class ActionModule(Step):
@@ -33,6 +34,9 @@ class ActionModule(Step):
             recorders[name].write(result)
             results[name] = result
         has_failed = any(result.get("failed") for result in results.values())
+        if not has_failed:
+            # Apply would refuse a variable that no module reads, too.
+            check_node_values(self.variables)
         if not has_failed and (outlook := modules.outlook(results)):
             Recorder(results_dir, self.host, OUTLOOK).write(outlook)
         FINISHED.add(self.host)

@@ -20,6 +20,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.pending import note_pending
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.step import Step
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.unloaded_variables import check_unloaded
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_playbook_values
 
 
 class ActionModule(Step):
@@ -45,7 +46,7 @@ class ActionModule(Step):
         note_pending(report, self.variables, can_connect)
         is_preview = can_preview and bool(preview_variable(self.variables))
         has_pods = not is_preview and wants_pod(self.variables.get)
-        self.variables.check_nested()
+        check_playbook_values(self.variables)
         check_unloaded(self.variables, self._loader)
         source = self.variables.get(source_variable)
         if is_preview:

@@ -24,6 +24,7 @@ from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.output
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.report.results import results_folder
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.selection.host_pattern import ignored_pattern
 from ansible_collections.metal.nodenet.plugins.plugin_utils.common.settings import Variables
+from ansible_collections.metal.nodenet.plugins.plugin_utils.common.variable_values import check_playbook_values
 
 
 class ActionModule(ActionBase):
@@ -39,7 +40,7 @@ class ActionModule(ActionBase):
             from ansible_collections.metal.nodenet.plugins.plugin_utils.diagnose.pod_access.client import delete_pods
 
             delete_pods()
-        variables.check_nested()
+        check_playbook_values(variables)
         problem = ignored_pattern(variables, self._task)
         if problem:
             Display().warning(problem)

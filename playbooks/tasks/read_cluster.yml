@@ -4,6 +4,9 @@
 - name: Check the version of ansible-core
   ansible.builtin.import_tasks: ../../roles/node/tasks/check_ansible.yml
 
+- name: Gather facts if a variable uses them
+  ansible.builtin.import_tasks: gather_facts.yml
+
 - name: Read the cluster
   nodenet_read_cluster:
     report:

@@ -26,7 +26,7 @@ from ..module_utils.cluster.reduce import has_calico
 from ..module_utils.felix.detect.sources import enables_floating_ips
 from ..module_utils.messages import short_repr
 from ..modules.cluster_snapshot import DOCUMENTATION
-from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
 from ..plugin_utils.common.cluster.api import read_api
 from ..plugin_utils.common.cluster.file import no_garbage_collection
 from ..plugin_utils.common.cluster.overlaps import find_overlaps, read_ranges
@@ -61,9 +61,8 @@ class ActionModule(ActionBase):
         """Create a snapshot and return the module's result."""
         super().run(tmp, task_vars)
         warn_about_unknown(task_vars or {})
-        _result, arguments = self.validate_argument_spec(
-            argument_spec=documented_arguments(DOCUMENTATION), mutually_exclusive=[_SOURCES],
-            required_one_of=[_SOURCES])
+        arguments = validated_arguments(self, documented_arguments(DOCUMENTATION), mutually_exclusive=[_SOURCES],
+                                        required_one_of=[_SOURCES])
         # Ansible's strings and lists are subclasses, which jmespath and the Kubernetes client do not accept.
         options = json.loads(json.dumps(arguments, default=str))
         try:

@@ -15,6 +15,7 @@ from ansible.plugins.action import ActionBase
 
 from ..plugin_utils.change.armed_guards import noting_guard
 from ..plugin_utils.change.connection import failing_if_lost, reconnect
+from ..plugin_utils.common.arguments import given_arguments
 from ..plugin_utils.common.node.agent import execute_module, send_agent
 from ..plugin_utils.common.option_variables import rewrite_messages
 from ..plugin_utils.common.settings import Variables, task_options
@@ -38,6 +39,8 @@ class ActionModule(ActionBase):
         module = self._task.action.rpartition(".")[2]
         options = task_options(module, self._task.args, Variables.of_task(self, task_vars))
         arguments = options.values
+        if module == "node_agent":
+            arguments = given_arguments({"modules": {"type": "list"}}, arguments)
         state = arguments.get("state") or "present"  # the default of node_agent; commit_guard has none
         try:
             if state == "confirmed" and not self._task.check_mode:

@@ -37,6 +37,7 @@ from ..plugin_utils.common.report.results import NODE_UNREACHABLE, error_of
 from ..plugin_utils.common.selection.host_pattern import ignored_pattern
 from ..plugin_utils.common.settings import KUBE_PROXY, Variables, audit_options, cluster_paths
 from ..plugin_utils.common.unloaded_variables import check_unloaded
+from ..plugin_utils.common.variable_values import check_playbook_values
 from ..plugin_utils.common.vault import use_vault_passwords
 from ..plugin_utils.diagnose.audit.audit_code import send_request
 from ..plugin_utils.diagnose.explain.answer import answer_of, format_answer
@@ -98,7 +99,7 @@ class ActionModule(ActionBase):
 
     def _start(self, options: dict[str, Any]) -> Progress:
         variables = Variables.of_task(self, self._variables)
-        variables.check_nested()
+        check_playbook_values(variables)
         check_unloaded(variables, self._loader)
         # This refuses a wrong value also if no node is read.
         wants_pod(variables.get)
@@ -143,7 +144,7 @@ class ActionModule(ActionBase):
         """Return the objects of the cluster, and notes about them."""
         given = {name: cluster[name] for name in _SOURCES if cluster.get(name) is not None}
         variables = Variables.of_task(self, self._variables)
-        if not given and variables.is_defined("node_cluster") and variables.get("node_cluster"):
+        if not given and variables.read("node_cluster"):
             given = {"file": cluster_paths(variables.get("node_cluster"), variables)}
         if len(given) != 1:
             raise ValueError("set exactly one of nodenet_cluster_file, nodenet_cluster_objects and "

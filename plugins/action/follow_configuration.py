@@ -19,7 +19,7 @@ from ..module_utils.cluster.api_client import ApiError, without_credentials
 from ..module_utils.stored.format import StateError
 from ..module_utils.stored.formats import FOLLOW_OPTIONS
 from ..modules.follow_configuration import DOCUMENTATION
-from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
 from ..plugin_utils.common.cluster.rights import write_rights
 from ..plugin_utils.common.cluster.selection import IGNORED_BY_FOLLOW
 from ..plugin_utils.common.settings import Variables
@@ -42,13 +42,13 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Return the module's result."""
         super().run(tmp, task_vars)
-        _result, arguments = self.validate_argument_spec(argument_spec=documented_arguments(DOCUMENTATION))
+        arguments = validated_arguments(self, documented_arguments(DOCUMENTATION))
         options = json.loads(json.dumps(arguments))
         access = api_access(options["kubeconfig"], options["context"], options["token"])
         content = configuration(options, access)
         _check(content)
         variables = Variables.of_task(self, task_vars)
-        if variables.is_defined("nodenet_select") and variables.get("nodenet_select"):
+        if variables.read("nodenet_select"):
             display.warning(IGNORED_BY_FOLLOW)
         if options["check_credentials"]:
             _warn_about_rights(access, "follow_token" if options["token"] else options["kubeconfig"])

@@ -29,6 +29,7 @@ from ..module_utils.diagnosis.summary import NODE
 from ..module_utils.finding import FAILED, worst_verdict
 from ..module_utils.messages import printable, short_repr
 from ..module_utils.netfilter.errors import NetfilterError
+from ..module_utils.option_table import given_options
 from ..module_utils.reconcile.result import SUMMARY, RunResult
 from ..modules.node_audit import DOCUMENTATION
 from ..plugin_utils.common.arguments import documented_arguments
@@ -161,7 +162,8 @@ class ActionModule(ActionBase):
         for name, values in given.items():
             if name not in ARGUMENTS or not isinstance(values or {}, dict):
                 raise ValueError(f"modules: {short_repr(name)} is not one of {', '.join(ARGUMENTS)} with its options")
-            found = {"cluster": snapshot.get("path") or self._variables.get("node_cluster") or None, **(values or {})}
+            found = {"cluster": snapshot.get("path") or self._variables.get("node_cluster") or None,
+                     **given_options(ARGUMENTS[name]["argument_spec"], values or {})}
             other_inputs = {one for group in ARGUMENTS[name].get("mutually_exclusive", ()) for one in group}
             if not found["cluster"] or found.keys() & (other_inputs - {"cluster"}):
                 del found["cluster"]
@@ -170,7 +172,7 @@ class ActionModule(ActionBase):
                 saved = find_node(os.path.realpath(arguments["saves"]), str(found.get("node_name") or host))
                 found["saves"], is_collected = saved.path, bool(saved.collected)
             # Other saved files do not contain the node's addresses.
-            if name != "calico_host_ips" or not found.get("saves") or found.get("addresses") or is_collected:
+            if name != "calico_host_ips" or not found.get("saves") or "addresses" in found or is_collected:
                 options[name] = found
         return options
 

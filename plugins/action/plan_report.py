@@ -16,7 +16,7 @@ from ansible.plugins.action import ActionBase
 from ..module_utils.stored.format import StateError
 from ..modules.plan_report import DOCUMENTATION
 from ..plugin_utils.change.report.write import report_plan
-from ..plugin_utils.common.arguments import documented_arguments
+from ..plugin_utils.common.arguments import documented_arguments, validated_arguments
 from ..plugin_utils.common.report.groups import ReportError
 from ..plugin_utils.common.report.pending import FINISHED, read_pending
 from ..plugin_utils.common.report.results import results_folder
@@ -34,9 +34,8 @@ class ActionModule(ActionBase):
     def run(self, tmp: None = None, task_vars: dict[str, Any] | None = None) -> dict[str, Any]:
         """Print the table and return the module's result."""
         super().run(tmp, task_vars)
-        _result, arguments = self.validate_argument_spec(argument_spec=ARGUMENTS,
-                                                         required_one_of=[("results_dir", "merge", "begin")],
-                                                         required_if=[("begin", True, ["dest"])])
+        arguments = validated_arguments(self, ARGUMENTS, required_one_of=[("results_dir", "merge", "begin")],
+                                        required_if=[("begin", True, ["dest"])])
         errors = {str(host): str(text) for host, text in arguments["errors"].items()}
         results = results_folder(arguments["results_dir"] or "")
         variables = (task_vars or {}).get("hostvars", {})

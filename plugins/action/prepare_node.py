@@ -13,7 +13,7 @@ from ansible.plugins.action import ActionBase
 
 from ..filter.route_localnet import route_localnet
 from ..module_utils.commands.prepare_node import MISSING, PrepareOptions
-from ..module_utils.system.localnet import AFTER_RULES
+from ..module_utils.system.localnet import AFTER_RULES, BEFORE_RULES
 from ..plugin_utils.common.near_misses import refuse_near_misses
 from ..plugin_utils.common.node.packages import package_names
 from ..plugin_utils.common.node.python import NEWER_PYTHON, run_on_node, with_interpreter
@@ -22,6 +22,22 @@ from ..plugin_utils.common.node.time_limit import PACKAGE_ACTION, keeping_limit
 from ..plugin_utils.common.settings import Variables
 from ..plugin_utils.common.templating import evaluate
 from ..plugin_utils.common.unknown_variables import warn_about_unknown
+from ..plugin_utils.common.variable_values import check_node_values, check_playbook_values
+
+#: The role ``node`` derives defaults of this role from these variables, with the filter ``default``.
+_OF_KUBE_NAT = ("kube_nat_layout", "kube_nat_mode", "kube_nat_nodeport_addresses", "kube_nat_localhost_nodeports")
+
+
+def _check_variables(variables: Variables, stage: str | None) -> None:
+    """Raise ``ValueError`` or ``AnsibleActionFail``. This is the first task of the role ``node`` that writes."""
+    refuse_near_misses(variables)
+    # Apply has checked all its hosts before.
+    if "node_kube_nat" not in variables.raw or variables.get("fleet_applying"):
+        return
+    if stage == BEFORE_RULES:
+        check_node_values(variables)
+    else:
+        check_playbook_values(variables, _OF_KUBE_NAT)
 
 
 class ActionModule(ActionBase):
@@ -33,7 +49,7 @@ class ActionModule(ActionBase):
         super().run(None, variables)
         warn_about_unknown(variables)
         try:
-            refuse_near_misses(Variables.of_task(self, variables))
+            _check_variables(Variables.of_task(self, variables), self._task.args.get("stage"))
         except ValueError as error:
             raise AnsibleActionFail(str(error)) from None
         arguments = checked_arguments(self._task.args, PrepareOptions.argument_spec(), "prerequisites_")

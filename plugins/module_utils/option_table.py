@@ -3,7 +3,8 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Declares the options of a module once, as the fields of a dataclass.
 
-Ansible's argument spec and the conversion from and to dictionaries follow from the fields.
+Ansible's argument spec and the conversion from and to dictionaries follow from the fields. ``given_options`` decides
+which values count as set.
 """
 
 from __future__ import annotations
@@ -15,7 +16,42 @@ from typing import Any, TypeVar
 #: The value that asks for detection. Most detected options have no value instead.
 AUTO = "auto"
 
+#: Lists that select what a run reads or manages. No run has none of these, so an empty list is not set.
+_SELECTIONS = ("cluster", "families")
+
 _Table = TypeVar("_Table", bound="OptionTable")
+
+
+def given_options(spec: Mapping[str, Mapping[str, Any]], params: Mapping[str, Any], prefix: str = "") -> dict[str, Any]:
+    """Return the parameters that are set, before Ansible converts them with the argument spec ``spec``.
+
+    Null means not set, also for a suboption. Only ``[]`` is a list without items. Ansible would count null as a given
+    option, and convert an empty text to a list. Raises ``ValueError`` for such a text, and for a null item.
+    """
+    given = {}
+    for name, value in params.items():
+        # An empty text was the default of the roles' variables for the cluster file.
+        is_unset = value is None or (name in _SELECTIONS and value == []) or (name == "cluster" and value == "")
+        # Ansible reports an unknown option.
+        if name not in spec:
+            given[name] = value
+        elif not is_unset:
+            given[name] = _given_value(spec[name], value, f"{prefix}{name}")
+    return given
+
+
+def _given_value(spec: Mapping[str, Any], value: Any, place: str) -> Any:
+    if spec.get("type") != "list":
+        has_suboptions = "options" in spec and isinstance(value, Mapping)
+        return given_options(spec["options"], value, f"{place}.") if has_suboptions else value
+    if isinstance(value, str) and not value.replace(",", "").strip():
+        raise ValueError(f"{place}: {str(value)!r} is not a list. Use [] for none, or null to leave it unset")
+    if not isinstance(value, (list, tuple)):
+        return value
+    for index, item in enumerate(value):
+        if item is None:
+            raise ValueError(f"{place}[{index}]: the item is null. Give it a value, or remove it")
+    return [_given_value({**spec, "type": "dict"}, item, f"{place}[{index}]") for index, item in enumerate(value)]
 
 
 class Option:

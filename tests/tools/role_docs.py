@@ -34,6 +34,7 @@ END = "<!-- end of variables -->"
 #: Roles whose variables are the options of modules.
 MODULES = {"kube_nat": ["kube_nat_chains"],
            "calico_nat": ["calico_masq", "floating_ip", "service_loop_block", "calico_host_ips"]}
+_EMPTY: tuple[Any, ...] = ([], {})
 _markup = re.compile(r"\b(?:RV|O|V|C|I|B|E|M)\(((?:[^()]|\([^()]*\))*)\)")
 
 
@@ -73,8 +74,9 @@ def _files(faults: list[str]) -> Iterator[tuple[Path, str]]:
         specs = yaml.safe_load(path.read_text(encoding="utf-8"))["argument_specs"]
         if role.name in MODULES:
             specs["main"]["options"] = _role_options(role, specs["main"]["options"])
-            yield path, "---\n" + yaml.dump({"argument_specs": specs}, Dumper=_Dumper, sort_keys=False, width=78)
             yield from _defaults(role, specs["main"]["options"])
+            specs["main"]["options"] = _accepting_null(specs["main"]["options"])
+            yield path, "---\n" + yaml.dump({"argument_specs": specs}, Dumper=_Dumper, sort_keys=False, width=78)
         faults += _wrong_defaults(role, specs["main"].get("options") or {})
         links = {name: f"../../docs/modules/{module}.md#{option}"
                  for name, module, option, _spec in _module_options(role)}
@@ -128,6 +130,21 @@ def _as_argument_spec(option: dict[str, Any], variable: Callable[[str], str]) ->
     return spec
 
 
+def _accepting_null(options: dict[str, Any]) -> dict[str, Any]:
+    """Return the options without an empty default and the choices of a list, for which Ansible would refuse null."""
+    accepting = {}
+    for name, option in options.items():
+        spec = accepting[name] = dict(option)
+        if spec.get("default") in _EMPTY:
+            del spec["default"]
+        if spec.get("type") == "list" and "choices" in spec:
+            choices = ", ".join(f"V({choice})" for choice in spec.pop("choices"))
+            spec["description"] = [*spec["description"], f"Each item is one of {choices}."]
+        if "options" in spec:
+            spec["options"] = _accepting_null(spec["options"])
+    return accepting
+
+
 def _with_variables(text: str, variable: Callable[[str], str]) -> str:
     """Replace the names of module options by those of variables. A role has no return values to refer to."""
     text = re.sub(r"\bO\((\w+)", lambda found: f"O({variable(found[1])}", text)
@@ -152,9 +169,10 @@ def _defaults(role: Path, options: dict[str, Any]) -> Iterator[tuple[Path, str]]
 def _wrong_defaults(role: Path, options: dict[str, Any]) -> Iterator[str]:
     defaults = yaml.safe_load((role / "defaults/main.yml").read_text(encoding="utf-8")) or {}
     documented = {name: option["default"] for name, option in options.items() if "default" in option}
-    # a default that refers to another variable is described in the text of the option
+    # a default that refers to another variable is described in the text of the option. For empty ones, see
+    # _accepting_null
     defaults = {name: value for name, value in defaults.items()
-                if name not in options or name in documented or "{{" not in str(value)}
+                if name not in options or name in documented or ("{{" not in str(value) and value not in _EMPTY)}
     for name in sorted(defaults.keys() | documented.keys()):
         if name not in documented or name not in defaults or defaults[name] != documented[name]:
             yield (f"{role.name}: {name}: the default is {defaults.get(name, 'not set')!r} in defaults/main.yml and "

@@ -31,6 +31,10 @@ def run_module(module: AnsibleModule, definition: ModuleDefinition[ModuleOptions
 
     def action() -> dict[str, Any]:
         options = definition.options.from_params(with_one_file(module.params), module.check_mode)
+        inputs = options.INPUTS
+        if inputs and options.has_desired_state and all(getattr(options, name) is None for name in inputs):
+            # Ansible accepts null for a required option. The action plugin removes it, but a caller may not use that.
+            raise ValueError(f"state is {options.state} but any of the following are missing: {', '.join(inputs)}")
         context = RunContext(options, definition.tables)
         try:
             session = run_entry_session if "exclusive" in options.table() else run_session

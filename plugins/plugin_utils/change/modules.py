@@ -10,25 +10,18 @@ from typing import Any, NamedTuple
 
 from ansible.errors import AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.common.validation import check_type_list
-from ansible.module_utils.common.yaml import yaml_load
 from ansible.utils.display import Display
 
 from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.state_dir import CACHE, CACHE_SUFFIX
-from ..common.files import COLLECTION
 from ..common.inner_action import load_action
 from ..common.node.agent import run_shared
 from ..common.node.transfer import remote_state_dir
 from ..common.report.results import OUTLOOK, UNREACHABLE, without_index
+from ..common.role_defaults import ROLE_DEFAULTS
 from ..common.settings import KUBE_PROXY, STORED_BEFORE, Options, Variables, is_switched_on, task_options
-from ..common.templating import as_template
 from .review import with_options
 
-_ROLES = COLLECTION / "roles"
-#: The defaults that the role ``node`` loads. Variables of the user may refer to them.
-_DEFAULTS = {name: as_template(value)
-             for path in ("node/defaults/main.yml", "kube_nat/defaults/node.yml", "calico_nat/defaults/node.yml")
-             for name, value in yaml_load((_ROLES / path).read_text(encoding="utf-8")).items()}
 #: What the tasks of the role ``node`` set. So ``settings.py`` decides everything for them and for this file alike.
 _OF_ROLE_TASKS = {"nodenet_role_options": True, "nodenet_node_options": True}
 _FOR_ANSIBLE = ("warnings", "deprecations")
@@ -55,7 +48,8 @@ class NodeModules:
     def __init__(self, action: Any, variables: Variables, cluster: str) -> None:
         """``action``: the plugin of the task. ``cluster``: the snapshot; empty if the host has its own input."""
         self._action = action
-        self._values = {**_DEFAULTS, **variables.raw, **_OF_ROLE_TASKS, "kube_nat_result": None, STORED_BEFORE: None}
+        self._values = {**ROLE_DEFAULTS, **variables.raw, **_OF_ROLE_TASKS, "kube_nat_result": None,
+                        STORED_BEFORE: None}
         if cluster and "node_cluster" not in variables.extra:
             self._values["node_cluster"] = cluster
         self._templar = action._templar.copy_with_new_env(available_variables=self._values)

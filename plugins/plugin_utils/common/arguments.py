@@ -1,7 +1,7 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Argument specs for action plugins that run no module."""
+"""The arguments of action plugins: their specs, and which of them are set."""
 
 from __future__ import annotations
 
@@ -9,6 +9,23 @@ from collections.abc import Mapping
 from typing import Any
 
 import yaml
+from ansible.errors import AnsibleActionFail
+
+from ...module_utils.option_table import given_options
+
+
+def given_arguments(spec: Mapping[str, Any], arguments: Mapping[str, Any]) -> dict[str, Any]:
+    """Return the arguments that are set, see ``given_options``. Raises ``AnsibleActionFail``."""
+    try:
+        return given_options(spec, arguments)
+    except ValueError as error:
+        raise AnsibleActionFail(str(error)) from None
+
+
+def validated_arguments(action: Any, spec: Mapping[str, Any], **rules: Any) -> dict[str, Any]:
+    """Return the arguments of a task with their types and defaults. ``rules``: such as ``required_one_of``."""
+    action._task.args = given_arguments(spec, action._task.args)
+    return dict(action.validate_argument_spec(argument_spec=spec, **rules)[1])
 
 
 def documented_arguments(documentation: str) -> dict[str, Any]:

@@ -11,12 +11,14 @@ from typing import Any
 from ansible.errors import AnsibleActionFail, AnsibleConnectionFailure, AnsibleError
 from ansible.module_utils.parsing.convert_bool import boolean
 
+from ...module_utils.agent.last_applied import MODULE_ORDER
 from .near_misses import refuse_near_misses
 from .report.diff import with_explained_diff
 from .report.pending import note_recorded
 from .report.results import UNREACHABLE, Recorder, without_index
-from .settings import Options, Variables, is_switched_on, task_options
+from .settings import CALICO_MODULES, Options, Variables, is_switched_on, task_options
 from .unknown_variables import warn_about_unknown
+from .variable_values import check_module_values
 
 
 def run_task(task: Any, variables: Variables, run_module: Callable[[Options], dict[str, Any]]) -> dict[str, Any]:
@@ -28,6 +30,7 @@ def run_task(task: Any, variables: Variables, run_module: Callable[[Options], di
             return {"changed": False, "skipped": True, "skip_reason": "a variable has switched the module off"}
         if variables.get("nodenet_role_options"):
             refuse_near_misses(variables)
+            _check_later_modules(module, variables)
     except ValueError as error:
         raise AnsibleActionFail(str(error)) from None
 
@@ -53,3 +56,13 @@ def run_task(task: Any, variables: Variables, run_module: Callable[[Options], di
     # The task of a host that failed is shown as skipped. The report shows the error. Check mode changes nothing.
     return {"changed": bool(result.get("changed")) and not task.check_mode, "skipped": bool(result.get("failed")),
             "unreachable_node": "unreachable" in result}
+
+
+def _check_later_modules(module: str, variables: Variables) -> None:
+    """In the first task of a role, check the variables of the others, so that none fails after this one has written."""
+    is_node = bool(variables.get("nodenet_node_options"))
+    if not is_node and module not in CALICO_MODULES:
+        return
+    modules = [name for name in (MODULE_ORDER if is_node else CALICO_MODULES) if is_switched_on(name, variables)]
+    if modules[0] == module:
+        check_module_values(variables, modules[1:], is_node)

@@ -16,7 +16,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any, NamedTuple
 
-from ansible.errors import AnsibleActionFail, AnsibleError, AnsibleUndefinedVariable
+from ansible.errors import AnsibleActionFail, AnsibleError
 from ansible.module_utils.parsing.convert_bool import boolean
 from ansible.utils.display import Display
 
@@ -24,12 +24,16 @@ from ...module_utils.agent.last_applied import MODULE_ORDER
 from ...module_utils.commands.arguments import ARGUMENTS
 from ...module_utils.kube_proxy.objects.cluster import ZONE_LABEL
 from ...module_utils.messages import short_repr
+from ...module_utils.option_table import given_options
 from ...module_utils.state_dir import DEFAULT_PATH
+from .arguments import given_arguments
 from .entry_lists import join_entries, parts_of
 from .kubespray import kubespray_options
 from .option_variables import name_inputs, replacing_options
+from .references import missing_facts
+from .role_defaults import NODE_DEFAULTS
 from .site import is_our_playbook, site_paths
-from .templating import HAS_TRUST, evaluate, is_defined
+from .templating import evaluate
 
 KUBE_PROXY = "kube_nat_chains"
 CALICO_MODULES = tuple(name for name in MODULE_ORDER if name != KUBE_PROXY)
@@ -49,9 +53,8 @@ _CALICO_OPTIONS = set.intersection(*(set(ARGUMENTS[name]["argument_spec"]) for n
 _INTERNAL = ("cluster_sha256", "node_candidates", "review", "kube_proxy_mode", "exclusive")
 #: Options that only concern runs that write.
 _OF_WRITING = ("remember", "guard", "expect_plan", "refuse")
-#: Options for which an empty value is no value.
-_NOT_EMPTY = ("cluster", "families", "node_name", "node_addresses", "allowed_external_ips", "saves", "addresses",
-              "guard")
+#: Options for which the variables of the roles have an empty text as their default.
+_UNSET_IF_EMPTY = ("node_name", "saves", "guard")
 #: The variables of the playbooks that select the source, by option of ``cluster_snapshot``.
 _SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster_objects", "api": "nodenet_cluster_api",
                      "select": "nodenet_select"}
@@ -59,10 +62,6 @@ _SOURCE_VARIABLES = {"file": "nodenet_cluster_file", "objects": "nodenet_cluster
 _SNAPSHOT_VARIABLES = {"floating_ips": "calico_nat_floating_ip_enabled", "allow_empty": "nodenet_allow_empty",
                        "max_service_loss_percent": "nodenet_max_service_loss_percent", "overlaps": "nodenet_overlaps",
                        "service_cidrs": "nodenet_service_cidrs", "node_networks": "nodenet_node_networks"}
-#: The lists and dictionaries to which the playbooks apply the filter ``default``.
-_NESTED = (*_SOURCE_VARIABLES.values(), "nodenet_refuse", "nodenet_ignore", "nodenet_fail_on", "nodenet_reports",
-           "nodenet_serial", "nodenet_hosts", "follow_conntrack_timeouts", "nodenet_proposed",
-           "nodenet_proposed_deletions")
 
 
 def as_switch(name: str, value: Any) -> bool:
@@ -92,6 +91,15 @@ class Variables:
         """Return the value of a variable; None if it is not set. Raises ``AnsibleError`` for an invalid template."""
         return evaluate(self._templar, self.raw[name]) if name in self.raw else None
 
+    def read(self, name: str) -> Any:
+        """Like :meth:`get`, but raise ``AnsibleActionFail`` with the name if the value cannot be evaluated."""
+        if problem := missing_facts(name, self.raw):
+            raise AnsibleActionFail(f"{name}: {problem}")
+        try:
+            return self.get(name)
+        except AnsibleError as error:
+            raise AnsibleActionFail(f"{name}: {error.message}") from None
+
     def with_values(self, values: Mapping[str, Any]) -> Variables:
         """Return these variables with further ones, which their templates see, too."""
         return self.of_values({**self.raw, **values})
@@ -102,21 +110,8 @@ class Variables:
 
     def is_on(self, name: str, default: bool = False) -> bool:
         """Return the value of a switch. Raises ``ValueError`` if it is no boolean."""
-        value = self.get(name)
+        value = self.read(name)
         return default if value is None else as_switch(name, value)
-
-    def is_defined(self, name: str) -> bool:
-        """Return the result of Jinja's test, which is also false if the value is an undefined variable."""
-        return name in self.raw and is_defined(self._templar, name, self.raw[name])
-
-    def check_nested(self) -> None:
-        """Raise ``AnsibleActionFail`` if a list or dictionary for the playbooks has an undefined value.
-
-        ansible-core 2.18 would use the default of the whole variable, and so for example read another cluster.
-        """
-        for name in () if HAS_TRUST else _NESTED:
-            if self.is_defined(name):
-                _read(self, name, is_optional=False)
 
 
 class Options(NamedTuple):
@@ -129,6 +124,14 @@ class Options(NamedTuple):
     def name_variables(self, message: str) -> str:
         """Return a message of the module with the names of variables instead of those of options."""
         return replacing_options(self.variables)(name_inputs(message, self.variables, self.values))
+
+    def given(self, module: str) -> Options:
+        """Return those that are set, see ``given_options``. Raises ``AnsibleActionFail``."""
+        spec = ARGUMENTS[module]["argument_spec"] if module in ARGUMENTS else {}
+        try:
+            return Options(given_options(spec, self.values), self.variables)
+        except ValueError as error:
+            raise AnsibleActionFail(self.name_variables(str(error))) from None
 
 
 class _Given(NamedTuple):
@@ -145,7 +148,7 @@ def task_options(module: str, arguments: Mapping[str, Any], variables: Variables
     if variables.get("nodenet_role_options"):
         return _options_in_role(module, arguments, variables)
     given = _named_options(variables)
-    options = Options({**arguments, **given.values}, given.variables)
+    options = Options({**arguments, **given.values}, given.variables).given(module)
     if module in (*ARGUMENTS, "nftables_readiness"):
         options.values.update(kubespray_options(options.values, variables.get))
     return options
@@ -156,8 +159,8 @@ def is_switched_on(module: str, variables: Variables) -> bool:
     if not variables.get("nodenet_role_options"):
         return True
     # Saved files do not contain the node's addresses.
-    if module == "calico_host_ips" and variables.get("calico_nat_saves") and not _option_value(
-            ["calico_nat_host_ips_addresses"], variables, is_optional=True).value:
+    if module == "calico_host_ips" and variables.read("calico_nat_saves") and _option_value(
+            ["calico_nat_host_ips_addresses"], variables, {}).value is None:
         return False
     if variables.get("nodenet_node_options"):
         return module in audited_modules(variables, has_calico=False)
@@ -168,7 +171,7 @@ def unstored_modules(variables: Variables) -> list[str]:
     """Return the modules of the role ``node`` whose configuration the user does not want to keep on the node."""
     def is_stored(module: str) -> bool:
         names = [*_role_names(module, "remember"), "node_remember"]
-        name, value = _first_set(names, variables, is_optional=False)
+        name, value = _first_set(names, variables)
         return value is not None and as_switch(name, value)
 
     return [module for module in audited_modules(variables, has_calico=False) if not is_stored(module)]
@@ -181,7 +184,7 @@ def _options_in_role(module: str, arguments: Mapping[str, Any], variables: Varia
     if was_stored:
         variables = variables.with_values({"fleet_updates_stored": True})
     given = _role_options(module, variables, is_node)
-    options = Options({**arguments, **given.values}, given.variables)
+    options = Options({**Options(dict(arguments), {}).given(module).values, **given.values}, given.variables)
     options.values.pop("exclusive", None)
     if variables.get("fleet_removes"):
         options.values["remember"] = was_stored
@@ -195,8 +198,7 @@ def _options_in_role(module: str, arguments: Mapping[str, Any], variables: Varia
 
 def snapshot_options(arguments: Mapping[str, Any], variables: Variables) -> Options:
     """Return the options of ``cluster_snapshot`` in a playbook: ``arguments``, and what the user's variables say."""
-    given = _with_a_value({option: _read(variables, name, is_optional=True)
-                           for option, name in _SNAPSHOT_VARIABLES.items()})
+    given = _with_a_value({option: variables.read(name) for option, name in _SNAPSHOT_VARIABLES.items()})
     return Options({**arguments, **given}, {**_SOURCE_VARIABLES, **_SNAPSHOT_VARIABLES})
 
 
@@ -234,9 +236,9 @@ def role_variables(module: str) -> dict[str, list[str]]:
 
 def _named_options(variables: Variables) -> Options:
     names: Mapping[str, str] = variables.get("nodenet_task_options") or {}
-    values = {option: _read(variables, name, is_optional=True) for option, name in names.items()}
+    values = {option: variables.read(name) for option, name in names.items()}
     if "cluster" in values:
-        values["cluster"] = _cluster_files(names["cluster"], values["cluster"], variables)
+        values["cluster"] = _cluster_files(names["cluster"], values["cluster"], variables) or None
     return Options(_with_a_value(values), dict(names))
 
 
@@ -259,12 +261,12 @@ def _role_options(module: str, variables: Variables, is_node: bool, without: Col
             # Modules, guard and node agent share one state directory.
             names = [*(name for name in names if option != "state_dir" or name in variables.extra),
                      NODE_VARIABLES[option]]
-        given = _option_value(names, variables, ARGUMENTS[module]["argument_spec"][option].get("default") is None)
+        given = _option_value(names, variables, ARGUMENTS[module]["argument_spec"][option])
         if given.variable.endswith("_expect_plans"):
             given = given._replace(value=_plan_of(module, given.variable, given.value))
         values[option] = given.value
         sources.update({option: given.variable, **given.places})
-    values = _with_a_value(values)
+    values = Options(_with_a_value(values), sources).given(module).values
     if _has_inline_data(module, values):
         values.pop("cluster", None)
     if "cluster" in values and not boolean(values.get("remote_src"), strict=False):
@@ -278,22 +280,28 @@ def _has_inline_data(module: str, values: Mapping[str, Any]) -> bool:
                for option in group if option != "cluster")
 
 
-def _option_value(names: list[str], variables: Variables, is_optional: bool) -> _Given:
-    name, value = _first_set(names, variables, is_optional)
-    if name == "node_labels":
-        zone = _read(variables, "node_zone", is_optional=True)
-        return _Given("node_zone", {ZONE_LABEL: zone}) if zone else _Given(name, value or None)
-    # To ignore an undefined part would remove its entries from the node.
-    parts = {part: entries for part in parts_of(name, variables.raw)
-             if (entries := _read(variables, part, is_optional=False)) is not None}
+def _option_value(names: list[str], variables: Variables, spec: Mapping[str, Any]) -> _Given:
+    name, value = _first_set(names, variables)
+    if name == "node_labels" and (zone := variables.read("node_zone")):
+        return _Given("node_zone", {ZONE_LABEL: zone})
+    # For these two variables of the role node, the empty value is the default.
+    if name in ("node_labels", "node_addresses") and value in ({}, []):
+        return _Given(name, None)
+    parts = {part: variables.read(part) for part in parts_of(name, variables.raw)}
     if not parts:
         return _Given(name, value)
-    lists = {name: value, **parts} if value else parts
+    values = {name: value, **parts} if name in variables.raw else parts
+    lists = given_arguments(dict.fromkeys(values, spec), values)
+    if not lists:
+        return _Given(name, None)
+    for unset in sorted(values.keys() - lists.keys()):
+        Display().warning(f"{unset} is null, so it adds no entries to the other variables of its list. If that is "
+                          "intended, set it to []")
     try:
         joined = join_entries(name, lists)
     except ValueError as error:
         raise AnsibleActionFail(str(error)) from None
-    return _Given(next(iter(lists)), joined.entries, joined.places)
+    return _Given(next(filter(lists.get, lists), next(iter(lists))), joined.entries, joined.places)
 
 
 def _cluster_files(name: str, value: Any, variables: Variables) -> Any:
@@ -304,27 +312,16 @@ def _cluster_files(name: str, value: Any, variables: Variables) -> Any:
     return cluster_paths(value, variables)
 
 
-def _first_set(names: Iterable[str], variables: Variables, is_optional: bool) -> tuple[str, Any]:
+def _first_set(names: Iterable[str], variables: Variables) -> tuple[str, Any]:
     """Return the first variable that has a value, and the value; otherwise the last variable, and None."""
     for name in names:
-        value = _read(variables, name, is_optional)
+        value = variables.read(name)
         if value is not None:
-            break
-    return name, value
-
-
-def _read(variables: Variables, name: str, is_optional: bool) -> Any:
-    """Return the value of an option's variable. Raises ``AnsibleActionFail``.
-
-    ``is_optional``: the option has no default, so the value may be a variable that only some hosts have.
-    """
-    try:
-        return variables.get(name)
-    except AnsibleError as error:
-        if is_optional and isinstance(error, AnsibleUndefinedVariable) and not variables.is_defined(name):
-            Display().warning(f"{name} is ignored: {error.message}")
-            return None
-        raise AnsibleActionFail(f"{name}: {error.message}") from None
+            return name, value
+    if name in variables.raw and name in NODE_DEFAULTS:
+        # Null has replaced the default of the role.
+        return name, variables.with_values({name: NODE_DEFAULTS[name]}).read(name)
+    return name, None
 
 
 def _plan_of(module: str, name: str, plans: Any) -> Any:
@@ -335,7 +332,7 @@ def _plan_of(module: str, name: str, plans: Any) -> Any:
 
 def _with_a_value(values: Mapping[str, Any]) -> dict[str, Any]:
     return {option: value for option, value in values.items()
-            if value is not None and (value or option not in _NOT_EMPTY)}
+            if value is not None and (value or option not in _UNSET_IF_EMPTY)}
 
 
 def _proxy_mode(variables: Variables) -> str:

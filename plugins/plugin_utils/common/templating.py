@@ -3,14 +3,15 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """What differs between the templates of ansible-core 2.18 and those of later versions.
 
-In 2.18, each text is a template unless it is marked as unsafe, ``omit`` is a placeholder text, and a list or dictionary
-is undefined as a whole if one of its values is.
+In 2.18, each text is a template unless it is marked as unsafe, ``omit`` is a placeholder text, and an expression that
+gives none becomes an empty text.
 """
 
 from __future__ import annotations
 
 import json
-from collections.abc import Callable, Mapping
+import re
+from collections.abc import Callable
 from typing import Any, TypeVar, cast
 
 import ansible.errors
@@ -19,11 +20,11 @@ import ansible.template
 _Value = TypeVar("_Value")
 #: Whether only texts that are marked as trusted are templates, as since ansible-core 2.19.
 HAS_TRUST = hasattr(ansible.template, "trust_as_template")
+_expression = re.compile(r"\{\{(?!-)((?:(?!\{\{).)*)(?<!-)\}\}\s*", re.DOTALL).fullmatch
 
 if not HAS_TRUST:
     from ansible.executor.task_executor import remove_omit
     from ansible.utils.unsafe_proxy import wrap_var
-    from jinja2.nodes import Name
 
 
 def as_text(value: _Value) -> _Value:
@@ -47,6 +48,9 @@ def evaluate(templar: Any, value: Any) -> Any:
     """Return the value of a variable without its omitted parts; None if it is omitted. Raises ``AnsibleError``."""
     if not HAS_TRUST:
         result, placeholder = templar.template(value), templar.available_variables.get("omit")
+        expression = _expression(value) if isinstance(value, str) and result == "" else None
+        if expression and templar.template(f"{{{{ ({expression[1]}) is none }}}}") is True:
+            return None
         return remove_omit({"value": result}, placeholder).get("value") if placeholder else result
     try:
         return templar.template(value)
@@ -64,22 +68,3 @@ def typed_result(result_of: Callable[[str], Any], expression: str) -> Any:
     results = result_of(f"[({expression})]")
     # A list with a value that has no literal, such as a date, is one text.
     return results[0] if isinstance(results, list) else result_of(expression)
-
-
-def is_defined(templar: Any, name: str, value: Any) -> bool:
-    """Return whether a variable is defined. A list or dictionary is, whatever it contains."""
-    if HAS_TRUST:
-        return bool(templar.evaluate_expression(ansible.template.trust_as_template(f"{name} is defined")))
-    return bool(templar.template(f"{{{{ {name} is defined }}}}")) or _has_undefined_part(templar, value)
-
-
-def _has_undefined_part(templar: Any, value: Any) -> bool:
-    """Return whether a value is a list or dictionary with an undefined part, or a template that uses one."""
-    try:
-        templar.template(value)
-    except ansible.errors.AnsibleUndefinedVariable:
-        if isinstance(value, (list, Mapping)):
-            return True
-        names = {node.name for node in templar.environment.parse(str(value)).find_all(Name)}
-        return any(_has_undefined_part(templar, templar.available_variables.get(name)) for name in names)
-    return False

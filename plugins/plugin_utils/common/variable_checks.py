@@ -12,6 +12,12 @@ from .near_misses import refuse_near_misses_of_play
 from .selection.host_pattern import ignored_pattern
 from .settings import Variables
 from .unloaded_variables import check_unloaded
+from .variable_values import check_playbook_values, check_window_values
+
+_OF_ALL_PLAYBOOKS = ("nodenet_hosts", "nodenet_slice", "nodenet_serial")
+#: The playbook follow has its own defaults for these variables.
+_OF_FOLLOW = ("nodenet_cluster_api", "node_state_dir", "nodenet_follow_floating_ips", "follow_kubeconfig",
+              "follow_context", "follow_state_dir", "follow_conntrack_timeouts", "follow_token", "follow_state")
 
 
 def check_variables(variables: Variables, task: Any, loader: Any, is_window: bool = False,
@@ -23,7 +29,12 @@ def check_variables(variables: Variables, task: Any, loader: Any, is_window: boo
     # The first task of apply runs once, on another host if the first one has failed in an earlier playbook.
     if not is_window and variables.get("inventory_hostname") != variables.get("ansible_play_hosts_all")[0]:
         return
-    variables.check_nested()
+    if is_window:
+        check_window_values(variables)
+    elif "fleet_api" in variables.raw:
+        check_playbook_values(variables, (*_OF_ALL_PLAYBOOKS, *_OF_FOLLOW))
+    else:
+        check_playbook_values(variables, only or _OF_ALL_PLAYBOOKS)
     problem = ignored_pattern(variables, task)
     if problem:
         raise ValueError(f"{problem}. No node was changed")

@@ -20,7 +20,6 @@ calico_nat_verify: true
 calico_nat_diff_limit: 5000
 calico_nat_state_dir: /var/lib/nodenet
 calico_nat_remember: false
-calico_nat_expect_plans: {}
 calico_nat_refuse: []
 calico_nat_floating_ip_allow_empty: false
 calico_nat_service_loop_block_allow_empty: false

@@ -21,7 +21,6 @@ calico_nat_verify: null
 calico_nat_diff_limit: null
 calico_nat_state_dir: null
 calico_nat_remember: null
-calico_nat_expect_plans: null
 calico_nat_refuse: null
 calico_nat_floating_ip_allow_empty: false
 calico_nat_service_loop_block_allow_empty: false

@@ -66,7 +66,6 @@ argument_specs:
             C(InternalIP) or C(ExternalIP), while 3.31 and 3.32 leave the Node out.
         type: list
         elements: raw
-        default: []
       calico_nat_masq_interface_filter:
         description:
           - Masquerade only packets that leave through this interface. A C(+) at
@@ -182,7 +181,6 @@ argument_specs:
             range overlaps a pool, or fails with O(calico_nat_service_loop_block_strict=true).
         type: list
         elements: raw
-        default: []
       calico_nat_service_loop_block_strict:
         description:
           - Fail if a blocked range overlaps one of the O(calico_nat_service_loop_block_pools)
@@ -346,11 +344,9 @@ argument_specs:
           - By default, all families that the node supports. IPv6 is skipped if
             the kernel has it disabled, and, with a warning, if C(ip6tables) is
             not installed.
+          - Each item is one of V(ipv4), V(ipv6).
         type: list
         elements: str
-        choices:
-          - ipv4
-          - ipv6
       calico_nat_backend:
         description:
           - The iptables backend to use.
@@ -428,7 +424,6 @@ argument_specs:
           - The expected C(plan_sha256) of each module, by module name. A module
             with another plan fails before it writes.
         type: dict
-        default: {}
       calico_nat_saves:
         description:
           - Compare saved rules, such as those in a support bundle, with the desired
@@ -533,21 +528,11 @@ argument_specs:
           - The check compares all destinations that the plan affects. If it cannot
             finish, for example because its budget is used up, the module also fails
             before it writes.
+          - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
+            V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),
+            V(delivered), V(refused).
         type: list
         elements: str
-        choices:
-          - dropped
-          - rejected
-          - untranslated
-          - unknown
-          - unmasqueraded
-          - unblocked
-          - masqueraded
-          - endpoints
-          - affinity
-          - delivered
-          - refused
-        default: []
       calico_nat_masq_dataplane:
         description:
           - The dataplane that Calico uses on this node. V(iptables) has the rules

@@ -42,7 +42,6 @@ argument_specs:
             default, the one in the kubeconfig. Do not use the address of a Service, which depends on these rules.
         type: list
         elements: str
-        default: []
       follow_min_sync_period:
         description:
           - Seconds between two updates. Changes in the meantime are applied together.
@@ -70,7 +69,6 @@ argument_specs:
             C(udp_stream). A missing key or V(0) leaves a timeout as it is. kube-proxy sets the first two to V(86400)
             and V(3600), and so does the playbook C(metal.nodenet.follow) by default.
         type: dict
-        default: {}
       follow_healthz_bind_address:
         description:
           - Address for C(/healthz) and C(/livez), with the responses of kube-proxy. An empty value switches them off.

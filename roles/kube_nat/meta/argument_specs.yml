@@ -79,7 +79,6 @@ argument_specs:
               - With V(node_cidr), the default is C(podCIDRs) of the Node object.
             type: list
             elements: str
-            default: []
           interface:
             description:
               - Name of the bridge for V(bridge_interface), or beginning of the
@@ -260,11 +259,9 @@ argument_specs:
           - By default, all families that the node supports. IPv6 is skipped if
             the kernel has it disabled, and, with a warning, if C(ip6tables) is
             not installed.
+          - Each item is one of V(ipv4), V(ipv6).
         type: list
         elements: str
-        choices:
-          - ipv4
-          - ipv6
       kube_nat_backend:
         description:
           - The iptables backend to use.
@@ -387,21 +384,11 @@ argument_specs:
           - The check compares all destinations that the plan affects. If it cannot
             finish, for example because its budget is used up, the module also fails
             before it writes.
+          - Each item is one of V(dropped), V(rejected), V(untranslated), V(unknown),
+            V(unmasqueraded), V(unblocked), V(masqueraded), V(endpoints), V(affinity),
+            V(delivered), V(refused).
         type: list
         elements: str
-        choices:
-          - dropped
-          - rejected
-          - untranslated
-          - unknown
-          - unmasqueraded
-          - unblocked
-          - masqueraded
-          - endpoints
-          - affinity
-          - delivered
-          - refused
-        default: []
       kube_nat_mode:
         description:
           - The mode of kube-proxy whose rules the module creates. V(nftables) needs

@@ -45,7 +45,6 @@ argument_specs:
             They search a relative path in the working directory, and first in its directory C(files).
         type: list
         elements: path
-        default: []
       node_name: &node_name
         description:
           - Name of this node in the cluster. By default, the host name in lower case. If no Node has that name, the
@@ -56,7 +55,6 @@ argument_specs:
         description:
           - Labels of this node. By default, the labels of the Node object.
         type: dict
-        default: {}
       node_zone: &node_zone
         description:
           - Zone of this node. It replaces O(node_labels).
@@ -67,7 +65,6 @@ argument_specs:
           - IP addresses of the node's interfaces. By default, they are read from the node.
         type: list
         elements: str
-        default: []
       node_state: &node_state
         description:
           - V(present) creates and updates the rules.
@@ -83,11 +80,9 @@ argument_specs:
         default: /var/lib/nodenet
       node_families: &node_families
         description:
-          - The address families to manage. By default, all families that the node supports.
+          - The address families to manage, V(ipv4) and V(ipv6). By default, all families that the node supports.
         type: list
         elements: str
-        choices: [ipv4, ipv6]
-        default: []
       node_backend: &node_backend
         description:
           - The iptables backend to use. V(auto) detects it.
@@ -123,7 +118,6 @@ argument_specs:
             effects. The playbook apply adds those in C(nodenet_refuse).
         type: list
         elements: str
-        default: []
       node_guard: &node_guard
         description:
           - The run id of a guard that M(metal.nodenet.commit_guard) armed on the node. The modules write only while it
@@ -135,7 +129,6 @@ argument_specs:
           - The expected C(plan_sha256) of each module, by module name. A module with another plan fails before it
             writes.
         type: dict
-        default: {}
   modules:
     short_description: Manage only the rules
     description:

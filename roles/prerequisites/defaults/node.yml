@@ -4,7 +4,7 @@ prerequisites_layout: "{{ kube_nat_layout | default('auto') }}"
 prerequisites_nodeport_addresses: "{{ kube_nat_nodeport_addresses | default([]) }}"
 prerequisites_localhost_nodeports: >-
   {{ node_kube_nat | bool and kube_nat_mode | default('auto') != 'nftables'
-     and kube_nat_localhost_nodeports | default(true) | bool }}
+     and (kube_nat_localhost_nodeports | default(none) is none or kube_nat_localhost_nodeports | bool) }}
 prerequisites_iptables: "{{ prerequisites_dataplanes | reject('eq', 'nftables') | list | length > 0 }}"
 prerequisites_nftables: "{{ 'nftables' in prerequisites_dataplanes }}"
 # As in main.yml:

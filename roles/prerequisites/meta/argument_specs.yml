@@ -20,7 +20,6 @@ argument_specs:
             nothing if the node already has all required commands.
         type: list
         elements: str
-        default: []
       prerequisites_iptables:
         description:
           - Install iptables and ipset. The role C(node) leaves them out if it writes only to nftables. For that,
@@ -76,7 +75,6 @@ argument_specs:
             O(prerequisites_route_localnet=auto).
         type: list
         elements: str
-        default: []
       prerequisites_localhost_nodeports:
         description:
           - The value of the option C(localhost_nodeports) of M(metal.nodenet.kube_nat_chains), for

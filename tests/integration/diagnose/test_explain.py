@@ -189,7 +189,7 @@ def test_the_playbook_with_live_unreachable_and_saved_nodes(hosts: Hosts, tmp_pa
                     nodenet_cluster_file=str(tmp_path / "cluster.json"))
     run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_connect=True).ok()
     _check(run.flat, "Answer: Yes.", "That agrees", "The variable destination is not used, because service is set")
-    assert (run.text.count("(item="), run.text.count("TASK ["), "changed:" in run.text) == (7, 4, False)
+    assert (run.text.count("(item="), run.text.count("TASK ["), "changed:" in run.text) == (7, 6, False)
 
     inventory = tmp_path / "inventory.yml"
     inventory.write_text(inventory.read_text().replace(hosts["node2"].name, "nodenet-test-absent"))

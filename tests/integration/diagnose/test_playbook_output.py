@@ -42,7 +42,7 @@ def test_drift_stops_the_run_without_an_error_block(fleet):
     assert run.code == 2
     for text in ("[ERROR]", "Origin:", "[WARNING]", "Own play"):
         assert text not in run.text
-    assert run.stdout.count("TASK [") == 7
+    assert run.stdout.count("TASK [") == 9
     assert not run.changed()
 
 

@@ -100,9 +100,9 @@ def test_module_defaults_apply_only_to_options_without_a_default(module):
         assert [name for name, value in values.items() if (value == "given") == ("default" in spec[name])] == []
 
 
-def test_an_undefined_variable_is_named(warnings):
-    assert "detect_local" not in options(KUBE, kube_nat_detect_local="{{ absent }}").values
-    assert warnings == ["kube_nat_detect_local is ignored: 'absent' is undefined"]
+def test_an_undefined_variable_is_named():
+    with pytest.raises(AnsibleActionFail, match="kube_nat_detect_local: 'absent' is undefined"):
+        options(KUBE, kube_nat_detect_local="{{ absent }}")
     with pytest.raises(AnsibleActionFail, match="kube_nat_state: 'absent' is undefined"):
         options(KUBE, kube_nat_state="{{ absent }}")
     # The cluster file must not replace inline data with a mistake.

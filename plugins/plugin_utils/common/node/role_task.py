@@ -13,6 +13,7 @@ from ansible.module_utils.common.arg_spec import ArgumentSpecValidator
 
 from ....module_utils.commands.module_exit import WARNINGS
 from ....module_utils.messages import printable
+from ....module_utils.option_table import given_options
 from ..option_variables import replacing_options
 
 
@@ -21,7 +22,10 @@ def checked_arguments(arguments: Mapping[str, Any], spec: dict[str, Any], prefix
 
     It replaces Ansible's check of a role's arguments, which would be a task of its own.
     """
-    checked = ArgumentSpecValidator(spec).validate(dict(arguments))
+    try:
+        checked = ArgumentSpecValidator(spec).validate(given_options(spec, arguments, prefix))
+    except ValueError as error:
+        raise AnsibleActionFail(str(error)) from None
     if checked.error_messages:
         name_variables = replacing_options({option: prefix + option for option in spec})
         raise AnsibleActionFail(name_variables("; ".join(checked.error_messages)))

@@ -10,6 +10,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any
 
+from ansible.errors import AnsibleActionFail
+
 from ..files import write_private
 from ..host_notes import HostNotes
 from ..settings import Variables, audited_modules
@@ -28,11 +30,11 @@ def note_pending(arguments: Mapping[str, Any], variables: Variables, can_connect
     FINISHED.clear()
     pending = {**arguments, "begin": False, "results_dir": variables.get("nodenet_results_dir")}
     for option in ("ignore", "fail_on"):
-        if variables.is_defined(f"nodenet_{option}"):
-            pending[option] = variables.get(f"nodenet_{option}")
+        if (value := variables.read(f"nodenet_{option}")) is not None:
+            pending[option] = value
     connects = False
     # The task that uses the variable reports an invalid value.
-    with suppress(ValueError):
+    with suppress(ValueError, AnsibleActionFail):
         connects = can_connect and variables.is_on("nodenet_connect")
     write_private(str(results_folder(_FILE)), json.dumps([pending, connects], default=str).encode())
 
