@@ -108,6 +108,8 @@ class DesiredTable(NamedTuple):
     atomic_groups: AtomicGroups = no_atomic_groups
     #: True if stale chains that no rule uses may stay. They are removed together with the next other change.
     may_keep_unused_chains: bool = False
+    #: Owned chains that other programs call. A rule outside of the owned chains that leads to one is never ours.
+    public_chains: frozenset[str] = frozenset()
 
 
 class DesiredSet(NamedTuple):

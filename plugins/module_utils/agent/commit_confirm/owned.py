@@ -17,6 +17,7 @@ from ...felix.iptables.rules import split_id
 from ...kube_proxy.iptables.chain_names import FIREWALL, MARK_DROP
 from ...kube_proxy.iptables.ownership import has_kubelet_chains
 from ...netfilter.model import AtomicGroups, Chain, CurrentSet, DesiredTable, SharedChain, Table, Tables
+from ...netfilter.plan.jumps import is_own_jump, own_targets
 from ...netfilter.plan.sets import SetChange
 from ...netfilter.plan.tables import EMPTY_TABLE, ChainWrite, FamilyPlan, ForeignChainEdit, TablePlan
 from ...netfilter.rules.text import target_of
@@ -59,9 +60,9 @@ class OwnedState:
 
     def plan_between(self, before: Tables, now: Tables) -> FamilyPlan:
         """Return the plan that would have changed what the modules own from ``before`` to ``now``."""
-        kubelet = has_kubelet_chains(before) or has_kubelet_chains(now)
         return FamilyPlan(self.family, [
-            self._plan_table(name, before.get(name, EMPTY_TABLE), now.get(name, EMPTY_TABLE), kubelet)
+            self._plan_table(name, before.get(name, EMPTY_TABLE), now.get(name, EMPTY_TABLE),
+                             _filled_by_others(name, before, now))
             for name in TABLES], [])
 
     def set_changes(self, before: Mapping[str, CurrentSet], tables: Sequence[Tables]) -> list[SetChange]:
@@ -88,43 +89,66 @@ class OwnedState:
         return any(match in rule for one in tables for chains in self.chains(one).values()
                    for rules in chains.values() for rule in rules)
 
-    def _plan_table(self, name: str, before: Table, now: Table, kubelet: bool) -> TablePlan:
+    def _plan_table(self, name: str, before: Table, now: Table, foreign: Collection[str]) -> TablePlan:
+        """``foreign``: chains that stay as they are, with their jumps, although a module can own them."""
         removed: dict[str, Sequence[str]] = {chain: rules for chain, rules in before.chains.items()
-                                             if self._owns(name, chain)}
-        added = [chain for chain, rules in now.chains.items() if self._owns(name, chain) and chain not in removed
-                 and not (kubelet and chain in _SHARED_WITH_KUBELET and not _all_from_kube_proxy(rules))]
-        targets = {*removed, *added, *(chain for absent in self._tables[name] for chain in absent.jump_targets)}
-        if kubelet:
-            targets -= {chain for chain in _SHARED_WITH_KUBELET if chain not in removed and chain not in added}
-        edits = []
+                                             if self._owns(name, chain) and chain not in foreign}
+        added = [chain for chain in now.chains
+                 if self._owns(name, chain) and chain not in removed and chain not in foreign]
+        edits, kept_jumps = [], set(foreign)
         for shared in self._shared_chains(name).values():
             change = _plan_shared_chain(shared, before, now)
-            if change is None:
-                continue
-            targets.add(shared.name)
+            if change is None or _others_need_jumps(shared, before, now):
+                kept_jumps.add(shared.name)
             if isinstance(change, ForeignChainEdit):
                 edits.append(change)
             elif change:
                 removed[shared.name] = change
-            else:
+            elif change is not None:
                 added.append(shared.name)
-        edits += _plan_jumps(before, now, targets)
+        edits += self._plan_jumps(name, before, now, {*added, *removed.keys() - now.chains.keys()}, kept_jumps)
         # Undoing this plan removes the added chains, and restores the removed ones with their old rules.
         return TablePlan(name, [ChainWrite(Chain(chain), None) for chain in added], removed, edits,
                          self._atomic_groups(name))
+
+    def _plan_jumps(self, name: str, before: Table, now: Table, stale: set[str],
+                    kept: Collection[str]) -> Iterator[ForeignChainEdit]:
+        """Yield the edits of built-in chains, as if our jumps had been removed and added again.
+
+        ``stale``: the chains that the run has deleted, or that the rollback deletes. ``kept``: the chains whose jumps
+        stay as they are.
+        """
+        owners = [(absent, own_targets(absent, stale)) for absent in self._tables[name]]
+        for parent in dict.fromkeys((*before.policies, *now.policies)):
+            rules = before.chains.get(parent, [])
+            jumps = frozenset(rule for rule in (*rules, *now.chains.get(parent, ())) if target_of(rule) not in kept
+                              and any(is_own_jump(rule, absent, targets) for absent, targets in owners))
+            if jumps:
+                yield ForeignChainEdit(parent, rules, rules, jumps)
 
     def _atomic_groups(self, table: str) -> AtomicGroups:
         group_functions = [absent.atomic_groups for absent in self._tables[table]]
         return lambda chains: {chain: group for groups in group_functions for chain, group in groups(chains).items()}
 
 
-def _plan_jumps(before: Table, now: Table, targets: set[str]) -> Iterator[ForeignChainEdit]:
-    """Yield the edits of built-in chains, as if all jumps to ``targets`` had been removed and added again."""
-    for parent in dict.fromkeys((*before.policies, *now.policies)):
-        rules = before.chains.get(parent, [])
-        jumps = frozenset(rule for rule in (*rules, *now.chains.get(parent, ())) if target_of(rule) in targets)
-        if jumps:
-            yield ForeignChainEdit(parent, rules, rules, jumps)
+def _filled_by_others(table: str, before: Tables, now: Tables) -> set[str]:
+    """Return the chains that a run only creates or shares, and whose current rules the kubelet or Felix has written."""
+    old, new = before.get(table, EMPTY_TABLE).chains, now.get(table, EMPTY_TABLE).chains
+    chains = set()
+    if felix_names.SET_ENDPOINT_MARK in old and new.get(felix_names.SET_ENDPOINT_MARK):
+        chains.add(felix_names.SET_ENDPOINT_MARK)
+    had_kubelet = has_kubelet_chains(before)
+    if had_kubelet or has_kubelet_chains(now):
+        # A kubelet that has started since needs these chains, whoever has created them.
+        chains.update(chain for chain in _SHARED_WITH_KUBELET if new.get(chain)
+                      and not (had_kubelet and _all_from_kube_proxy(new[chain])))
+    return chains
+
+
+def _others_need_jumps(shared: SharedChain, before: Table, now: Table) -> bool:
+    """Return True if another program has rules in a shared chain that did not exist in the snapshot."""
+    rules = now.chains.get(shared.name, ())
+    return shared.name not in before.chains and len(_own_rules(shared, rules)) < len(rules)
 
 
 def _plan_shared_chain(shared: SharedChain, before: Table, now: Table) -> ForeignChainEdit | list[str] | None:

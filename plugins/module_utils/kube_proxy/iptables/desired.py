@@ -89,7 +89,8 @@ def absent_state(family: str, shared_with_kubelet: bool = False) -> DesiredState
 def _table(table: str, chains: dict[str, Chain], table_jumps: tuple[Jump, ...], firewall: bool,
            mark_drop: bool) -> DesiredTable:
     return DesiredTable(chains, table_jumps, owns(table, firewall, mark_drop), jump_targets(table, firewall),
-                        tolerated_targets(table, firewall), atomic_groups=atomic_groups)
+                        tolerated_targets(table, firewall), atomic_groups=atomic_groups,
+                        public_chains=frozenset((chain_names.MARK_MASQ, chain_names.MARK_DROP)))
 
 
 def _unordered(name: str, rules: Sequence[str], last: Sequence[str] = ()) -> Chain:

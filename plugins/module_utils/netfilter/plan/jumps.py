@@ -19,9 +19,9 @@ from collections.abc import Callable, Sequence
 from collections.abc import Set as AbstractSet
 from typing import NamedTuple
 
-from ..model import APPEND, HEAD, INSERT, LAST, Jump
+from ..model import APPEND, HEAD, INSERT, LAST, DesiredTable, Jump
 from ..rules.meaning import same_rule
-from ..rules.text import target_of
+from ..rules.text import target_of, without_comment
 
 #: Roles of rules that are not a desired jump. The role of a desired jump is its index in the list of jumps.
 _FOREIGN = -1
@@ -38,6 +38,21 @@ class Placement(NamedTuple):
     deleted: frozenset[str]
     #: Foreign rules above a jump with position ``INSERT``.
     in_front: tuple[str, ...] = ()
+
+
+def own_targets(table: DesiredTable, stale: AbstractSet[str]) -> frozenset[str]:
+    """Return the chains to which only our rules in built-in chains lead. This decides it for runs and for rollbacks.
+
+    ``stale``: the chains that are deleted. Their jumps go with them, unless other programs may call the chain.
+    """
+    return table.jump_targets.union(stale) - table.public_chains
+
+
+def is_own_jump(rule: str, table: DesiredTable, targets: AbstractSet[str]) -> bool:
+    """Return whether a rule of a built-in chain leads to one of ``own_targets``, or is the jump to a shared chain."""
+    target = target_of(rule)
+    return target in targets or (any(shared.name == target for shared in table.shared_chains)
+                                 and without_comment(rule).split() == ["-j", target])
 
 
 def place_jumps(rules: Sequence[str], jumps: Sequence[Jump], ours: AbstractSet[str], tolerated_targets: tuple[str, ...],

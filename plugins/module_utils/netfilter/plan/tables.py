@@ -21,7 +21,7 @@ from ..model import AtomicGroups, Chain, DesiredState, DesiredTable, Jump, Table
 from ..rules.compare import same_chain
 from ..rules.text import native_targets, possible_targets, target_of
 from .foreign_rules import takes_packets
-from .jumps import Placement, place_jumps
+from .jumps import Placement, own_targets, place_jumps
 from .shared_chain import arrange_shared_chain
 
 EMPTY_TABLE = Table({}, {})
@@ -222,21 +222,23 @@ def _used_by_foreign_rules(current: Table, desired: DesiredTable, stale: Mapping
 
     ``undesired``: the current chains that are not desired.
 
-    In chains in which we have jumps, only native rules count: other rules in them that lead to a stale chain are ours
-    and will be deleted.
+    In chains in which we have jumps, a rule that leads to one of ``own_targets`` is ours and will be deleted, unless it
+    is a native rule.
     """
     used: dict[str, str] = {}
     if not stale:
         return used
     with_jumps = {*current.policies, *(jump.parent for jump in desired.jumps),
                   *(shared.name for shared in desired.shared_chains)}
+    ours = own_targets(desired, frozenset(stale))
     written_by_others = [*undesired, *(chain.name for chain in desired.chains.values() if chain.exists_only)]
     for chain in written_by_others:
         if chain in stale:
             # Its rules are deleted.
             continue
         for rule in current.chains.get(chain, ()):
-            targets = native_targets(rule) if chain in with_jumps else (target_of(rule), *native_targets(rule))
+            is_ours = chain in with_jumps and target_of(rule) in ours
+            targets = native_targets(rule) if is_ours else (target_of(rule), *native_targets(rule))
             for target in targets:
                 if target in stale:
                     used.setdefault(target, chain)
@@ -247,7 +249,7 @@ def _place_jumps(current: Table, desired: DesiredTable, jumps: Sequence[Jump], s
                  family: str) -> dict[str, Placement]:
     """Return the new content of each chain that has or may have a jump of ours."""
     return {parent: place_jumps(current.chains.get(parent, []), [jump for jump in jumps if jump.parent == parent],
-                                desired.jump_targets | stale, desired.tolerated_targets, family)
+                                own_targets(desired, stale), desired.tolerated_targets, family)
             for parent in dict.fromkeys([*(jump.parent for jump in jumps), *current.policies])}
 
 
