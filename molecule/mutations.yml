@@ -190,7 +190,7 @@
 - what: Healing restores nothing
   scenario: persistence
   file: plugins/module_utils/agent/healing/heal.py
-  old: "if _is_damaged(state_dir, log):"
+  old: "if _is_damaged(state_dir, configurations, log):"
   new: "if False:"
 - what: The kubelet starts before the rules are restored
   scenario: persistence
@@ -325,7 +325,7 @@
 - what: The healer does not notice a flush
   tests: tests/integration/write/test_heal.py
   file: plugins/module_utils/agent/healing/heal.py
-  old: "if _is_damaged(state_dir, log):"
+  old: "if _is_damaged(state_dir, configurations, log):"
   new: "if False:"
 - what: Flows to a removed endpoint stay
   tests: tests/integration/write/test_flows.py

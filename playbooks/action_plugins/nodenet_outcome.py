@@ -59,15 +59,18 @@ class ActionModule(Step):
     def _after_failure(self, result: Mapping[str, Any], rollback: Mapping[str, Any],
                        is_confirmed: bool) -> tuple[str, str]:
         """Return the outcome of a host on which a task has failed, and what to add to the error."""
+        # The node may have confirmed the run although its answer never arrived.
+        if is_confirmed or rollback.get("is_confirmed"):
+            return outcomes.FAILED, ". The node keeps its new rules."
         if rollback.get("failed") and TIMED_OUT.get(self.host):
             return outcomes.FAILED, ". The node rolls back by itself when its guard expires."
         if rollback.get("failed"):
             return outcomes.UNCONFIRMED, (f". The controller could not roll the node back ({error_of(rollback)}). The "
                                           "node rolls back by itself when its guard expires.")
+        if rollback.get("not_restored"):
+            return outcomes.FAILED, f". The guard has ended, but {'; '.join(rollback['not_restored'])}."
         if not rollback.get("skipped"):
             return outcomes.ROLLED_BACK, ". The node was rolled back."
-        if is_confirmed:
-            return outcomes.FAILED, ". The node keeps its new rules."
         if result.get("unreachable_node"):
             return outcomes.UNREACHABLE, ""
         return outcomes.REFUSED if result.get("refused") else outcomes.FAILED, ""

@@ -55,6 +55,10 @@ _FORMATS_BY_NAME = {"snapshot.json": ROLLBACK_SNAPSHOT, "followed.json": FOLLOWE
 _TEMPORARY = ".new-"
 
 
+class WriteError(StateError):
+    """A file cannot be written, moved or removed, as on a disk that is full or read-only. It is as it was."""
+
+
 class StateDir:
     """The files of a state directory. Methods take the parts of a path: ``("guard", "armed.json")``.
 
@@ -83,7 +87,7 @@ class StateDir:
             os.makedirs(self.path, mode=0o700, exist_ok=True)
             os.makedirs(self.file(*parts), mode=0o700, exist_ok=True)
         except OSError as error:
-            raise StateError(f"state_dir: {self.file(*parts)} cannot be created: {error.strerror}") from None
+            raise WriteError(f"state_dir: {self.file(*parts)} cannot be created: {error.strerror}") from None
 
     def names(self, folder: str) -> list[str]:
         """Return the sorted names of the files in a folder, without temporary files; none if the folder is missing."""
@@ -143,7 +147,7 @@ class StateDir:
         try:
             os.replace(self.file(*source), self.file(*target))
         except OSError as error:
-            raise StateError(f"{self.file(*source)} cannot be moved to {self.file(*target)}: "
+            raise WriteError(f"{self.file(*source)} cannot be moved to {self.file(*target)}: "
                              f"{error.strerror}") from None
         for folder in sorted({source[:-1], target[:-1]}):
             _sync(self.file(*folder))
@@ -155,7 +159,7 @@ class StateDir:
         except (FileNotFoundError, NotADirectoryError):
             return False
         except OSError as error:
-            raise StateError(f"{self.file(*parts)} cannot be removed: {error.strerror}") from None
+            raise WriteError(f"{self.file(*parts)} cannot be removed: {error.strerror}") from None
         _sync(self.file(*parts[:-1]))
         return True
 
@@ -188,7 +192,7 @@ def write_atomically(path: str, data: bytes, mode: int = 0o600) -> None:
         if temporary:
             with contextlib.suppress(OSError):
                 os.unlink(temporary)
-        raise StateError(f"{path} cannot be written: {error.strerror}") from None
+        raise WriteError(f"{path} cannot be written: {error.strerror}") from None
 
 
 def try_to_lock(handle: int) -> bool:

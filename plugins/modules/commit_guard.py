@@ -17,6 +17,8 @@ description:
     tested the node. If the confirmation does not arrive in time, the node restores the previous rules by itself.
   - A rollback restores the rules and sets of each module that has written since the guard was armed. Rules that other
     programs have written in the meantime are kept.
+  - If kube-proxy or Felix has started since the guard was armed, its rules are left to it. Only O(state=rolled_back)
+    with O(undo_confirmed=true) or without O(run_id) restores them anyway, with a warning.
   - The guard runs on the node and needs neither Ansible nor the controller. It is a systemd timer, or a background
     process where systemd cannot manage the network namespace.
   - If the node restarts while a guard is armed, it restores the previous rules at boot. This needs systemd or a call of
@@ -148,6 +150,12 @@ restored:
   type: list
   elements: str
   sample: [ipv4 nat, last-applied configuration of kube_nat_chains]
+not_restored:
+  description: Says which rules of the run stay, because kube-proxy or Felix has started since the guard was armed.
+  returned: for O(state=rolled_back)
+  type: list
+  elements: str
+  version_added: 0.5.0
 diff:
   description: The changes of the rollback, one entry for each family and table.
   returned: for O(state=rolled_back)

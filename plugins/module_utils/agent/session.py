@@ -15,7 +15,6 @@ from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane
 from ..reconcile.definition import Detection, EarlierRuns, ModuleDefinition
 from ..reconcile.detection import detect_options, result_of_run
-from ..reconcile.failure import ReconcileError
 from ..reconcile.flow_cleanup import is_interrupted
 from ..reconcile.result import RunResult
 from ..reconcile.run import run
@@ -75,29 +74,29 @@ class _Session:
         #: What the node will store. The steps add what they learn from the rules.
         self._configuration = Configuration.of(module.name, detection.params, detection.explicit)
         self._stored = last_configuration(state_dir, module.name, self._is_guarded)
+        #: Whether the run has another last-applied configuration. None until ``_commit`` has run.
+        self._remembered: bool | None = None
 
     def run(self) -> RunResult:
         """Compare or write the rules, and store what later runs need."""
         return result_of_run(replace(self._detection, objects=None), self._context, self._carry_out)
 
     def _carry_out(self) -> RunResult:
+        if self._detection.unknown:
+            raise NetfilterError(self._detection.unknown)
         options, cache = self._options, self._cache()
         result = self._cached_result(cache) or self._reconcile()
-        if result.plans and options.state == "present":
-            self._configuration = self._configuration._replace(kept=self._module.kept(self._params, result.plans[0]))
+        if self._remembered is None:
+            self._commit(result)
         if cache and not (options.check_mode and result.changed):
             cache.write(result, self._context.warnings, self._configuration.kept)
         if options.check_mode:
             result = self._with_review(result)
-        else:
-            self._record()
-        if options.state == "present":
-            self._configuration = self._configuration._replace(markers=find_markers(result))
-            if options.check_mode:
+            if options.state == "present":
                 result = self._with_option_changes(result)
         self._context.warnings += contradictions(self._module, self._detection, self._context, self._stored,
                                                  self._configuration, bool(result.summary and result.summary.changed))
-        return result._replace(remembered=self._store(result)) if options.remember else result
+        return result._replace(remembered=self._remembered) if options.remember else result
 
     def _cache(self) -> ResultCache | None:
         facts = self._module.facts
@@ -119,7 +118,7 @@ class _Session:
         # The plan for a shared table decides how much of it is read.
         if self._detection.table and self._module.absent_part is None:
             self._context.read_ahead(self._detection.table)
-        return run(self._context, self._build, self._before_write)
+        return run(self._context, self._build, self._before_write, self._commit)
 
     def _build(self) -> Dataplane:
         objects = self._detection.objects
@@ -148,33 +147,37 @@ class _Session:
         observed = self._module.observed_changes(self._params, self._context.node, result.plans)
         return result._replace(option_changes=option_changes(replaced, self._configuration, observed) or None)
 
+    def _commit(self, result: RunResult) -> None:
+        """Store and record a run whose desired state the node has. If this fails, its writes are undone."""
+        options = self._options
+        if options.state == "present":
+            kept = self._module.kept(self._params, result.plans[0]) if result.plans else None
+            self._configuration = self._configuration._replace(kept=kept, markers=find_markers(result))
+        if self._detection.changes_entries and not options.check_mode:
+            self._before_write()
+        self._remembered = options.remember and self._store()
+        if not options.check_mode:
+            self._record()
+
     def _record(self) -> None:
         """Record what later runs need to know of a run whose desired state the node now has."""
         detection, stored = self._detection, self._stored
-        if detection.changes_entries:
-            self._before_write()
         record_run(stored.module, detection)
         if detection.record:
             record_entries(self._state_dir, stored.module, detection.record(), stored.params is not None)
 
-    def _store(self, result: RunResult) -> bool:
+    def _store(self) -> bool:
         """Store the last-applied configuration, except in check mode. Return True if it differs from the stored one."""
         options, configuration = self._options, self._configuration
         if options.state == "absent" and options.families:
             configuration = self._stored.without_families(options.families)
-        try:
-            configuration, cluster_file = last_applied.refer_to_copy(self._state_dir, configuration)
-            if last_applied.is_stored(self._state_dir, configuration, self._is_guarded):
-                return False
-            if not options.check_mode:
-                self._before_write()
-                last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
-            return True
-        except NetfilterError as error:
-            if options.check_mode or not result.changed:
-                raise
-            raise ReconcileError("the rules were changed and stay, but the node could not store its last-applied "
-                                 f"configuration: {error}", {"changed": True, "rolled_back": False}) from None
+        configuration, cluster_file = last_applied.refer_to_copy(self._state_dir, configuration)
+        if last_applied.is_stored(self._state_dir, configuration, self._is_guarded):
+            return False
+        if not options.check_mode:
+            self._before_write()
+            last_applied.store(self._state_dir, configuration, self._is_guarded, cluster_file)
+        return True
 
 
 def _check_guard_can_roll_back(state_dir: StateDir, module: ModuleDefinition[ModuleOptions],

@@ -15,6 +15,7 @@ from __future__ import annotations
 
 import argparse
 import atexit
+import contextlib
 import json
 import os
 import sys
@@ -37,9 +38,10 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def log(text: str) -> None:
-    """Write a message as one line of the journal."""
-    sys.stderr.write("nodenet: " + printable(" ".join(text.splitlines())) + "\n")
-    sys.stderr.flush()
+    """Write a message as one line of the journal. A log on a full disk must not stop the agent."""
+    with contextlib.suppress(OSError):
+        sys.stderr.write("nodenet: " + printable(" ".join(text.splitlines())) + "\n")
+        sys.stderr.flush()
 
 
 def _print(lines: Sequence[str]) -> None:

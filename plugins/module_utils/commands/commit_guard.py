@@ -15,9 +15,10 @@ from typing import Any
 from ..agent import last_applied
 from ..agent.commit_confirm import guard, history, rollback
 from ..agent.commit_confirm.blockers import Blockers
-from ..agent.commit_confirm.confirm import confirm, finish_confirmation
+from ..agent.commit_confirm.confirm import confirm, try_to_finish_confirmation
 from ..agent.commit_confirm.guard import ArmedGuard
 from ..agent.commit_confirm.steps import diff_steps
+from ..agent.commit_confirm.successors import SERVICE_MODULE
 from ..agent.installed_agent import check_agent
 from ..agent.lock import locked
 from ..netfilter.errors import NetfilterError
@@ -35,7 +36,6 @@ Warn = Callable[[str], None]
 
 #: Limits of ``timeout`` in seconds. A module needs some seconds to read a large node.
 _MIN_TIMEOUT, _MAX_TIMEOUT = 5, 86400
-_SERVICE_MODULE = "kube_nat_chains"
 
 
 @dataclass(frozen=True)
@@ -61,6 +61,11 @@ class GuardOptions(AgentOptions):
     def run(self) -> str:
         """The id of the run; empty if the option is not set."""
         return self.run_id or ""
+
+    @property
+    def takes_over(self) -> bool:
+        """Whether a rollback restores rules that kube-proxy or Felix manages. A run that ends itself does not."""
+        return self.undo_confirmed or not self.run
 
 
 def run(options: GuardOptions, warn: Warn) -> Result:
@@ -96,12 +101,12 @@ def _arm(options: GuardOptions, warn: Warn) -> Result:
         return {"changed": True, "guard": new.as_result(state_dir)}
 
 
-def _confirm(options: GuardOptions, _warn: Warn) -> Result:
+def _confirm(options: GuardOptions, warn: Warn) -> Result:
     """Confirm a run: keep its changes."""
     state_dir, run_id = options.directory, options.run
     with _lock(options):
         if not options.check_mode:
-            finish_confirmation(state_dir)
+            try_to_finish_confirmation(state_dir, warn)
         current = guard.read_armed(state_dir)
         if current is None or current.run_id != run_id:
             if guard.last_outcome(state_dir, run_id)[0] == guard.CONFIRMATION:
@@ -109,6 +114,7 @@ def _confirm(options: GuardOptions, _warn: Warn) -> Result:
             raise StateError(_why_not_armed(options, current))
         if not options.check_mode:
             confirm(state_dir, current)
+            try_to_finish_confirmation(state_dir, warn)
         return {"changed": True, "guard": current.as_result(state_dir)}
 
 
@@ -118,37 +124,60 @@ def _roll_back(options: GuardOptions, warn: Warn) -> Result:
     messages: list[str] = []
     with _lock(options, _blockers(options, lambda armed: options.run in ("", armed.run_id), messages.append)):
         if not options.check_mode:
-            finish_confirmation(state_dir)
+            try_to_finish_confirmation(state_dir, warn)
+            # The snapshot of the last confirmed run may not be in its place yet.
+            if options.takes_over and state_dir.exists(*guard.CONFIRMED):
+                rollback.check_recorded(state_dir)
         current = guard.read_armed(state_dir)
         is_armed = current is not None and current.run_id == options.run
         if options.run and not is_armed and not (options.undo_confirmed and _is_last_change(options, current)):
             return _not_rolled_back(options, current)
-        make_plan = rollback.plan_previous if current is None else rollback.plan_rollback
-        plan = rollback.again_after_hang(partial(make_plan, state_dir, options.lock_timeout), messages.append)
-        steps, restored = plan.steps, plan.describe()
-        # A run that rolls itself back has just looked for other programs.
-        if any(steps) and (options.undo_confirmed or not options.run):
-            _warn_about_owners(options, guard.WRITTEN if current else guard.PREVIOUS_WRITTEN, warn)
-        result: Result = {"changed": bool(restored or current), "restored": restored,
-                          "guard": current.as_result(state_dir) if current else None,
-                          "diff": diff_steps(steps, options.diff_limit)}
+        plan = _plan(options, current, warn, messages.append)
+        restored = plan.describe()
         if not options.check_mode and (restored or current or guard.is_rolling_back(state_dir)):
-            if current is None:
-                check_agent(state_dir)
-            try:
-                # In a process of its own, so that the rollback is completed even if this module is killed.
-                run_to_completion(lambda log: _undo(options, current, log), messages.append)
-            except NetfilterError as error:
-                # The other families may have been restored.
-                raise ReconcileError(str(error), {"changed": bool(restored), "messages": messages}) from None
-        return {**result, "messages": messages}
+            _carry_out(options, current, bool(restored), messages)
+            if guard.is_unfinished(state_dir):
+                warn(f"the node is rolled back, but cannot record that in {state_dir.path}. Check that the disk is "
+                     "neither full nor read-only. Until then, no run can write.")
+        return {"changed": bool(restored or current), "restored": restored, "not_restored": list(plan.not_restored),
+                "guard": current.as_result(state_dir) if current else None,
+                "diff": diff_steps(plan.steps, options.diff_limit), "messages": messages}
+
+
+def _plan(options: GuardOptions, current: ArmedGuard | None, warn: Warn, log: Warn) -> rollback.RollbackPlan:
+    """Return the plan of a rollback, and warn about kube-proxy and Felix."""
+    def make_plan() -> rollback.RollbackPlan:
+        if current is None:
+            return rollback.plan_previous(options.directory, options.lock_timeout)
+        return rollback.plan_rollback(options.directory, current, options.lock_timeout, takeover=options.takes_over)
+
+    plan = rollback.again_after_hang(make_plan, log)
+    if any(plan.steps) and options.takes_over:
+        _warn_about_owners(options, guard.WRITTEN if current else guard.PREVIOUS_WRITTEN, warn)
+    for sentence in plan.not_restored:
+        warn(f"{sentence}.")
+    return plan
+
+
+def _carry_out(options: GuardOptions, current: ArmedGuard | None, differs: bool, messages: list[str]) -> None:
+    """Roll back. ``differs``: the plan restores something. Raises ``NetfilterError``."""
+    state_dir = options.directory
+    if current is None:
+        check_agent(state_dir)
+    try:
+        # In a process of its own, so that the rollback is completed even if this module is killed.
+        run_to_completion(lambda log: _undo(options, current, log), messages.append)
+    except NetfilterError as error:
+        # The other families may have been restored.
+        has_begun = current is not None or guard.is_rolling_back(state_dir)
+        raise ReconcileError(str(error), {"changed": differs and has_begun, "messages": messages}) from None
 
 
 def _warn_about_owners(options: GuardOptions, written: tuple[str, str], warn: Warn) -> None:
     """Warn if kube-proxy or Felix manages the rules that a rollback restores. ``written``: the file of the modules."""
     modules = set(guard.read_modules(options.directory, written))
-    names = [*FELIX_PROGRAMS] if modules - {_SERVICE_MODULE} else []
-    if _SERVICE_MODULE in modules:
+    names = [*FELIX_PROGRAMS] if modules - {SERVICE_MODULE} else []
+    if SERVICE_MODULE in modules:
         # k3s also runs while its proxy is switched off.
         ignored = EMBEDDING_PROGRAMS if _has_taken_over(options) else ()
         names += [name for name in PROXY_PROGRAMS if name not in ignored]
@@ -163,7 +192,7 @@ def _has_taken_over(options: GuardOptions) -> bool:
     for folder in (PENDING, APPLIED):
         # A damaged file must not stop a rollback.
         with contextlib.suppress(StateError):
-            configuration = last_applied.read(options.directory, folder, _SERVICE_MODULE)
+            configuration = last_applied.read(options.directory, folder, SERVICE_MODULE)
             if configuration and configuration.params:
                 return bool(configuration.params.get("takeover"))
     return False
@@ -218,7 +247,8 @@ def _is_last_change(options: GuardOptions, current: ArmedGuard | None) -> bool:
 
 def _undo(options: GuardOptions, current: ArmedGuard | None, log: Callable[[str], None]) -> bool:
     if current is not None:
-        rollback.roll_back(options.directory, current, "requested by the user", log, options.lock_timeout)
+        rollback.roll_back(options.directory, current, "requested by the user", log, options.lock_timeout,
+                           takeover=options.takes_over)
     else:
         rollback.again_after_hang(partial(rollback.roll_back_previous, options.directory, log, options.lock_timeout),
                                   log)
@@ -229,5 +259,7 @@ def _not_rolled_back(options: GuardOptions, current: ArmedGuard | None) -> Resul
     """Return the result for a run without a guard: it never wrote, or it was rolled back. Fail if it was confirmed."""
     outcome, at, _reason = guard.last_outcome(options.directory, options.run)
     if outcome == guard.CONFIRMATION and not options.undo_confirmed:
-        raise StateError(f"run {options.run} was confirmed at {at}. Set undo_confirmed: true to undo it.")
-    return {"changed": False, "restored": [], "diff": [], "messages": [_why_not_armed(options, current)]}
+        raise ReconcileError(f"run {options.run} was confirmed at {at}. Set undo_confirmed: true to undo it.",
+                             {"changed": False, "is_confirmed": True})
+    return {"changed": False, "restored": [], "not_restored": [], "diff": [],
+            "messages": [_why_not_armed(options, current)]}

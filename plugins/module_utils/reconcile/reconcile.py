@@ -20,7 +20,14 @@ from .context import RunContext
 from .dataplane import RunPlan
 from .differences import Differences
 from .failure import ReconcileError, undone_on_failure
-from .flow_cleanup import finish_cleanup, frontend, merge_selectors, recorded_selectors, start_cleanup
+from .flow_cleanup import (
+    finish_cleanup,
+    frontend,
+    merge_selectors,
+    recorded_selectors,
+    reported_selectors,
+    start_cleanup,
+)
 from .result import RunResult, describe_flows
 from .traffic import check_traffic
 
@@ -31,10 +38,11 @@ OTHER_PROGRAM = "other-program"
 
 
 def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]], context: RunContext,
-              before_write: Callable[[], None]) -> RunResult:
+              before_write: Callable[[], None], after_write: Callable[[RunResult], None]) -> RunResult:
     """Carry out a plan, except in check mode.
 
-    ``before_write`` is called before the first change. It raises an exception to prevent it.
+    ``before_write`` is called before the first change. It raises an exception to prevent it. ``after_write`` is called
+    when the node has the new rules. If it raises an exception, they are undone.
 
     Raises ``NetfilterError`` before anything is written, and ``ReconcileError`` afterwards. The message says whether
     the node has its old state again.
@@ -46,7 +54,8 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
         stale = _stale_flows(plan) if context.node.is_live else []
     with timer.phase("flows"):
         # This also ensures, before anything is written, that the flows of this node can be read.
-        flow_count = len(find_flows(stale))
+        flows = find_flows(stale)
+        flow_count = len(flows)
     if options.refuse and plan:
         with timer.phase("traffic"):
             check_traffic(plan.rules_changes(), plan.service_of, options.refuse)
@@ -55,7 +64,7 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
     def summarize() -> RunResult:
         with timer.phase("difference"):
             summary = plan.summary()
-            result = RunResult(summary, plan.diff(), stale, flow_count, timer.timings)
+            result = RunResult(summary, plan.diff(), reported_selectors(stale, flows), flow_count, timer.timings)
             if not (changed and options.check_mode):
                 return result
             differences = plan.differences() if plan else Differences(
@@ -85,6 +94,7 @@ def reconcile(plan: RunPlan, other_programs: Callable[[], Sequence[OtherProgram]
     start_cleanup(stale)
     with undone_on_failure(timer) as undos:
         result = plan.apply(summarize, undos)
+        after_write(result)
     with timer.phase("flows"):
         _delete_stale_flows(stale)
     return result

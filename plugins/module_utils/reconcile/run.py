@@ -18,11 +18,11 @@ from .result import RunResult
 
 
 def run(context: RunContext, build: Callable[[], Dataplane],
-        before_write: Callable[[], None] = lambda: None) -> RunResult:
+        before_write: Callable[[], None] = lambda: None,
+        after_write: Callable[[RunResult], None] = lambda _result: None) -> RunResult:
     """Carry out any state in any dataplane. The warnings are in ``context``.
 
-    ``build`` reads the module's input. ``before_write`` is called before the first change. It raises an exception to
-    prevent it.
+    ``build`` reads the module's input. See ``reconcile`` for ``before_write`` and ``after_write``.
 
     Raises ``NetfilterError``, and what ``build`` raises for invalid input.
     """
@@ -40,8 +40,9 @@ def run(context: RunContext, build: Callable[[], Dataplane],
         else:
             plan = dataplane.plan(context)
         removal = None if dataplane.replaces is None else dataplane.replaces.removal(context)
+        plans = [plan] if removal is None else [plan, removal]
         result = reconcile(Replacement(plan, removal, context) if removal else plan, dataplane.other_programs, context,
-                           before_write)
-        return result._replace(plans=[plan] if removal is None else [plan, removal])
+                           before_write, lambda written: after_write(written._replace(plans=plans)))
+        return result._replace(plans=plans)
     finally:
         context.warnings[:] = dict.fromkeys((*dataplane.warnings, *context.warnings))

@@ -74,9 +74,19 @@ def prepare(agent: Agent) -> dict[str, Any]:
     return everything(agent.node)
 
 
-def change(agent: Agent) -> None:
+def change(agent: Agent, **options: Any) -> None:
     for module, arguments in ((kube_nat_chains, NEW), (calico_masq, OTHER_MASQ)):
-        agent.node.module(module=module, **arguments, **agent.options, guard="run-1")
+        agent.node.module(module=module, **arguments, **agent.options, guard="run-1", **options)
+
+
+def hold_after_write(shims: Shims, backend: str, tool: str) -> None:
+    """After a write of iptables or ipset, let the tool create ``held``, and wait up to a minute for ``go``."""
+    for name in ["ipset"] if tool == "ipset" else ["iptables-restore", f"iptables-{backend}-restore"]:
+        shims.add(name, """
+            case "$0 $*" in *--version*|*--test*) exec "$REAL" "$@" ;; *restore*) ;; *) exec "$REAL" "$@" ;; esac
+            "$REAL" "$@" || exit
+            touch "$HERE/held"
+            for _ in $(seq 1200); do [ -e "$HERE/go" ] && break; sleep 0.05; done""")
 
 
 def applied(agent: Agent) -> dict[str, bytes]:
@@ -90,16 +100,21 @@ def assert_no_guard_files(agent: Agent) -> None:
 
 
 @pytest.mark.both_backends
-@pytest.mark.parametrize("part", range(8))
-@pytest.mark.sampled(every=10)
-def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, part: int) -> None:
+@pytest.mark.parametrize("tool", ["iptables", "ipset"])
+@pytest.mark.sampled(every=2)
+def test_a_killed_apply_is_rolled_back_to_the_old_state(agent: Agent, shims: Shims, tool: str) -> None:
+    """Kill the run after a write, before it has seen the tool end."""
     old = prepare(agent)
     configurations = applied(agent)
     agent.armed()
-    group = start(lambda: change(agent))
-    killed = kill(group, part * 0.15 + random.Random(part).random() * 0.15)
+    hold_after_write(shims, agent.node.backend, tool)
+    group = start(lambda: change(agent, environment=shims.environment))
+    wait_until((shims.folder / "held").exists, "the run has written")
+    assert kill(group, 0)
+    (shims.folder / "go").touch()
+    assert everything(agent.node) != old
     agent.ok("roll-back", "--run", "run-1")
-    assert everything(agent.node) == old, killed
+    assert everything(agent.node) == old
     assert applied(agent) == configurations
     assert_no_guard_files(agent)
     agent.wait_until_disarmed()
@@ -245,6 +260,7 @@ def test_a_confirmation_that_was_killed_before_any_step_is_finished(
 
     def confirm() -> None:
         confirmation.confirm(agent.state, armed)
+        confirmation.finish_confirmation(agent.state)
 
     total = steps_until(999, confirm, monkeypatch)
     whole = {name: content for name, content in agent.files().items() if name != "guard/last.json"}

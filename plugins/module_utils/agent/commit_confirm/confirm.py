@@ -8,28 +8,34 @@ This is separate from ``rollback.py`` because every module loads it: a run first
 
 from __future__ import annotations
 
-from ...state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir
+from collections.abc import Callable
+
+from ...state_dir import APPLIED, GUARD, PENDING, PREVIOUS, StateDir, WriteError
 from ...stored.format import StateError
 from .. import last_applied
-from . import guard, history, timer
+from . import clock, guard, history, timer
 from .guard import ArmedGuard
 
 
 def confirm(state_dir: StateDir, armed: ArmedGuard) -> None:
-    """Keep the new state. Raises ``StateError`` after the deadline."""
+    """Keep the new state. Call ``finish_confirmation`` next. Raises ``StateError`` if the guard stays armed."""
     if armed.expired:
         raise StateError(f"the time of run {armed.run_id} was over at {guard.format_time(armed.deadline)}, so the node "
                          "rolls back. Arm a new guard and run again.")
     state_dir.move(guard.ARMED, guard.CONFIRMED)
-    finish_confirmation(state_dir)
 
 
-def finish_confirmation(state_dir: StateDir) -> None:
-    """Do everything that follows a confirmation, or what an interrupted confirmation has left to do."""
+def finish_confirmation(state_dir: StateDir) -> str:
+    """Do everything that follows a confirmation, or what an interrupted confirmation has left to do.
+
+    Raises ``StateError`` unless the configurations of the run are the last-applied ones afterwards. That needs no
+    space on the disk. The rest only serves a rollback: if it fails, the result is the error, and otherwise empty.
+    """
     confirmed = state_dir.read_json(*guard.CONFIRMED)
     if confirmed is None:
-        return
+        return ""
     run_id = str(confirmed.get("run_id"))
+    timer.stop(state_dir, str(confirmed.get("timer")), run_id)
     for name in state_dir.names(PENDING):
         configuration = last_applied.read(state_dir, PENDING, name.rpartition(".")[0])
         if configuration is not None and configuration.params is None:
@@ -37,14 +43,31 @@ def finish_confirmation(state_dir: StateDir) -> None:
             state_dir.remove(PENDING, name)
         else:
             state_dir.move((PENDING, name), (APPLIED, name))
+    try:
+        _record_confirmation(state_dir, run_id, confirmed.get("since", 0.0))
+    except WriteError as error:
+        return str(error)
+    return ""
+
+
+def try_to_finish_confirmation(state_dir: StateDir, warn: Callable[[str], None]) -> None:
+    """Finish a confirmation. The run is confirmed in any case, so a write that fails is only a warning."""
+    try:
+        problem = finish_confirmation(state_dir)
+    except WriteError as error:
+        problem = str(error)
+    if problem:
+        warn(f"the run is confirmed, and the node keeps its rules, but {problem}. Correct that. Until then, the node "
+             "can neither arm a guard nor undo this run.")
+
+
+def _record_confirmation(state_dir: StateDir, run_id: str, since: float) -> None:
     has_written = state_dir.exists(*guard.WRITTEN)
-    history.add(state_dir, history.Run(run_id, confirmed.get("since", 0.0),
-                                       guard.CONFIRMATION if has_written else history.UNCHANGED))
+    history.add(state_dir, history.Run(run_id, since, guard.CONFIRMATION if has_written else history.UNCHANGED))
     if has_written:
         if state_dir.exists(*guard.SNAPSHOT):
             state_dir.move(guard.SNAPSHOT, guard.PREVIOUS_SNAPSHOT)
         state_dir.move(guard.WRITTEN, guard.PREVIOUS_WRITTEN)
-    timer.stop(state_dir, str(confirmed.get("timer")), run_id)
     guard.write_outcome(state_dir, run_id, guard.CONFIRMATION, "confirmed")
     state_dir.remove(*guard.CONFIRMED)
     remove_guard_files(state_dir)
@@ -54,6 +77,7 @@ def remove_guard_files(state_dir: StateDir) -> None:
     """Remove the files of a guard that is not armed any more, or that was interrupted before it was armed."""
     if state_dir.exists(*guard.ARMED) or state_dir.exists(*guard.CONFIRMED):
         return
+    clock.remove()
     for folder in (APPLIED, PENDING, GUARD, PREVIOUS):
         state_dir.remove_unfinished(folder)
     for name in state_dir.names(PENDING):

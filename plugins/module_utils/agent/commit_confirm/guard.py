@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 import shlex
 import time
@@ -16,6 +17,7 @@ from ...stored.format import StateError
 from ..installed_agent import agent_path
 from ..last_applied import MODULE_ORDER
 from ..lock import Purpose, declare
+from . import clock
 
 #: Exists while a guard is armed.
 ARMED = (GUARD, "armed.json")
@@ -44,7 +46,7 @@ _FIELDS: dict[str, Any] = {"run_id": str, "since": (int, float), "deadline": (in
 
 
 class ArmedGuard(NamedTuple):
-    """A guard that is armed. Times are seconds since the epoch."""
+    """A guard that is armed. Times are seconds since the epoch. Only their difference decides when it expires."""
 
     run_id: str
     since: float
@@ -57,9 +59,19 @@ class ArmedGuard(NamedTuple):
     controller: str = ""
 
     @property
+    def age(self) -> float:
+        """Return the seconds since the guard was armed."""
+        return clock.elapsed(self.run_id, self.since)
+
+    @property
+    def remaining(self) -> float:
+        """Return the seconds until the deadline. They are negative after it."""
+        return self.deadline - self.since - self.age
+
+    @property
     def expired(self) -> bool:
         """Return True after the deadline."""
-        return time.time() >= self.deadline
+        return self.remaining <= 0
 
     def describe(self) -> str:
         """Return the run, who armed the guard, and the times."""
@@ -122,6 +134,11 @@ def is_rolling_back(state_dir: StateDir) -> bool:
     return any(state_dir.exists(*path) for path in ROLLING_BACK_FILES)
 
 
+def is_unfinished(state_dir: StateDir) -> bool:
+    """Return True if a guard is armed, or if a confirmation or a rollback is not completely recorded."""
+    return state_dir.exists(*ARMED) or state_dir.exists(*CONFIRMED) or is_rolling_back(state_dir)
+
+
 def check_no_rollback(state_dir: StateDir) -> None:
     """Raise ``StateError`` if a rollback of the last confirmed run was interrupted."""
     if is_rolling_back(state_dir):
@@ -154,7 +171,8 @@ def why_not_armed(state_dir: StateDir, run_id: str) -> str:
     """Return the message for a run that has no guard."""
     outcome, at, reason = last_outcome(state_dir, run_id)
     if outcome == ROLLED_BACK:
-        return f"run {run_id} was rolled back at {at} ({reason}). The node has its old state."
+        return (f"run {run_id} was rolled back at {at} ({reason}). The node has its old state, apart from rules that "
+                "other programs manage.")
     if outcome == CONFIRMATION:
         return f"run {run_id} was confirmed at {at}, so its guard is no longer armed."
     return f"run {run_id} has no guard armed on this node. Arm one with commit_guard first."
@@ -162,6 +180,9 @@ def why_not_armed(state_dir: StateDir, run_id: str) -> str:
 
 def last_outcome(state_dir: StateDir, run_id: str) -> tuple[str, str, str]:
     """Return how a run with a guard ended: outcome, time and reason. They are empty if another run ended since."""
+    if (state_dir.read_json(*CONFIRMED) or {}).get("run_id") == run_id:
+        # The rename has changed this time of the file.
+        return CONFIRMATION, format_time(os.stat(state_dir.file(*CONFIRMED)).st_ctime), CONFIRMATION
     found = state_dir.read_json(*LAST)
     if found is None or found.get("run_id") != run_id:
         return "", "", ""

@@ -1,7 +1,11 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""The runs that have had a guard on this node, oldest first. Their order does not depend on the clock."""
+"""The runs that have had a guard on this node, oldest first. Their order does not depend on the clock.
+
+A run is noted as rolled back before its guard is armed, and only its confirmation changes that. So a rollback, which
+must also work on a full disk, need not write here.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +39,7 @@ class Run(NamedTuple):
 
 
 def read(state_dir: StateDir) -> list[Run]:
-    """Return the runs that have ended. Raises ``StateError`` if a file is damaged."""
+    """Return the runs. One that is armed counts as rolled back. Raises ``StateError`` if a file is damaged."""
     try:
         runs = [Run(str(run["run_id"]), float(run["since"]), str(run["outcome"]))
                 for run in (state_dir.read_json(*HISTORY) or {"runs": []})["runs"]]
@@ -59,15 +63,13 @@ def last_change(runs: list[Run]) -> Run | None:
 
 
 def add(state_dir: StateDir, run: Run) -> None:
-    """Note that a run has ended. Call this before its other files change. A repeated call adds nothing."""
-    runs = read(state_dir)
-    if runs and (runs[-1].run_id, runs[-1].since) == (run.run_id, run.since):
-        if run.outcome == UNCHANGED:
-            # An interrupted confirmation has already moved the list of the modules that wrote.
-            return
-        runs.pop()
-    # A run without changes stays only while last.json may name it.
-    _write(state_dir, [*(earlier for earlier in runs[:-1] if earlier.outcome != UNCHANGED), *runs[-1:], run])
+    """Note the outcome of a run. Call this before its other files change. A repeated call adds nothing."""
+    noted = read(state_dir)
+    runs = _with_run(noted, run)
+    if runs != noted:
+        # A run without changes stays only while last.json may name it.
+        named = (run.run_id, (state_dir.read_json(*guard.LAST) or {}).get("run_id"))
+        _write(state_dir, [kept for kept in runs if kept.outcome != UNCHANGED or kept.run_id in named])
 
 
 def mark_undone(state_dir: StateDir) -> None:
@@ -81,15 +83,26 @@ def as_result(state_dir: StateDir) -> list[dict[str, Any]]:
     """Return the runs as ``commit_guard`` does: with the one that is armed, and without those that changed nothing."""
     runs, armed = read(state_dir), guard.read_armed(state_dir)
     confirming = state_dir.read_json(*guard.CONFIRMED)
-    if confirming and state_dir.exists(*guard.WRITTEN):
-        runs.append(Run(confirming["run_id"], confirming["since"], guard.CONFIRMATION))
+    if confirming:
+        outcome = guard.CONFIRMATION if state_dir.exists(*guard.WRITTEN) else UNCHANGED
+        runs = _with_run(runs, Run(confirming["run_id"], confirming["since"], outcome))
     if armed:
-        runs.append(Run(armed.run_id, armed.since, ARMED))
+        runs = _with_run(runs, Run(armed.run_id, armed.since, ARMED))
     change = last_change(runs) if confirming or state_dir.exists(*guard.PREVIOUS_SNAPSHOT) else None
     return [{"run_id": run.run_id, "since": run.since,
              "outcome": guard.ROLLED_BACK if run.outcome == UNDONE else run.outcome,
              "has_snapshot": run.outcome == ARMED or run is change}
             for run in runs if run.outcome != UNCHANGED]
+
+
+def _with_run(runs: list[Run], run: Run) -> list[Run]:
+    """Return the runs with the outcome of the newest one."""
+    if not runs or (runs[-1].run_id, runs[-1].since) != (run.run_id, run.since):
+        return [*runs, run]
+    # An interrupted confirmation may already have moved the list of the modules that wrote.
+    if (runs[-1].outcome, run.outcome) == (guard.CONFIRMATION, UNCHANGED):
+        return runs
+    return [*runs[:-1], run]
 
 
 def _write(state_dir: StateDir, runs: list[Run]) -> None:

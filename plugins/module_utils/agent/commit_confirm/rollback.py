@@ -5,11 +5,16 @@
 
 A program can be killed at any moment, so every change of the state directory is one rename or one removal:
 
-- *Arm*: write the snapshot, then ``armed.json``, then start the timer. Without ``armed.json`` there is no guard.
+- *Arm*: write the snapshot and the history, then ``armed.json``, then start the timer. Without ``armed.json`` there is
+  no guard.
 - *Confirm*: rename ``armed.json`` to ``confirmed.json``. From then on the new state stays. The next program under the
   lock finishes what is left: last-applied configurations, previous state, timer.
 - *Roll back*: restore the rules, then remove ``armed.json``, then the other files. As long as ``armed.json`` exists,
   the rollback can start again from the beginning.
+- *Roll back a confirmed run*: the same with ``rolling-back.json``, which is written first.
+
+A write can also fail at any moment. Before the deciding step, that is an error, and nothing has changed. After it, it
+is a warning: the file of that step stays, and ``valid_configurations`` tells what the other files should say.
 
 All functions need the lock, except ``roll_back_unattended``, which takes it.
 """
@@ -17,26 +22,28 @@ All functions need the lock, except ``roll_back_unattended``, which takes it.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Mapping, Sequence
-from functools import partial
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from typing import NamedTuple, TypeVar
 
 from ...netfilter.errors import NetfilterError
 from ...netfilter.kernel import tool_limit
 from ...netfilter.kernel.process import run_to_completion
 from ...node_state.from_kernel import KernelState
-from ...state_dir import APPLIED, StateDir
+from ...state_dir import APPLIED, PENDING, StateDir, WriteError
 from ...stored.format import NewerFormatError, StateError
 from .. import last_applied
+from ..earlier_runs import write_option_records
 from ..entry_records import ENTRY_MODULES, Record, read_record, write_records
-from ..last_applied import Configuration
+from ..last_applied import MODULE_ORDER, Configuration
 from ..lock import Purpose, declare, locked
-from . import guard, history, timer
+from . import clock, guard, history, timer
 from .blockers import Blockers
-from .confirm import finish_confirmation, remove_guard_files
+from .confirm import remove_guard_files, try_to_finish_confirmation
 from .guard import ArmedGuard
 from .snapshot import Snapshot, read_snapshot, take_snapshot, write_snapshot
 from .steps import Step, carry_out, describe_steps, plan_steps
+from .successors import describe_successors, successors
 
 Log = Callable[[str], None]
 _Result = TypeVar("_Result")
@@ -59,8 +66,12 @@ class RollbackPlan(NamedTuple):
     steps: Sequence[Step]
     #: The records of entries to restore, by module.
     records: Mapping[str, Record]
+    #: The same for the records of options.
+    options: Mapping[str, Record]
     #: The last-applied configurations to restore. Those of a run that is not confirmed are only pending.
     configurations: Sequence[Configuration] = ()
+    #: Says which rules of the run stay, because kube-proxy or Felix manages them now.
+    not_restored: Sequence[str] = ()
 
     def describe(self) -> list[str]:
         """Return the texts with which a result lists what is restored. Records are named if they are all of it."""
@@ -70,14 +81,15 @@ class RollbackPlan(NamedTuple):
 
 def arm(state_dir: StateDir, run_id: str, timeout: int, agent: str, controller: str, lock_timeout: int) -> ArmedGuard:
     """Take a snapshot and start the timer. No guard may be armed. Raises ``NetfilterError``."""
+    check_recorded(state_dir)
     remove_guard_files(state_dir)
-    # A damaged history must stop the run now, and not in its confirmation.
-    history.read(state_dir)
     write_snapshot(state_dir, take_snapshot(state_dir, lock_timeout), guard.SNAPSHOT)
     now = time.time()
     armed = ArmedGuard(run_id, now, now + timeout, timer.available_timer(), agent, controller)
+    history.add(state_dir, history.Run(run_id, now, guard.ROLLED_BACK))
     if guard.last_outcome(state_dir, run_id)[0]:
         state_dir.remove(*guard.LAST)
+    clock.start(run_id, now)
     state_dir.write_json(armed._asdict(), *guard.ARMED)
     try:
         timer.start(state_dir, armed)
@@ -87,6 +99,13 @@ def arm(state_dir: StateDir, run_id: str, timeout: int, agent: str, controller: 
         remove_guard_files(state_dir)
         raise
     return armed
+
+
+def check_recorded(state_dir: StateDir) -> None:
+    """Raise ``StateError`` if the end of the last run could not be recorded."""
+    if guard.is_unfinished(state_dir):
+        raise StateError(f"the end of the last run cannot be recorded in {state_dir.path}, so nothing was changed. "
+                         "Check that the disk is neither full nor read-only, and try again.")
 
 
 def again_after_hang(action: Callable[[], _Result], log: Log) -> _Result:
@@ -104,19 +123,27 @@ def again_after_hang(action: Callable[[], _Result], log: Log) -> _Result:
     return action()
 
 
-def plan_rollback(state_dir: StateDir, lock_timeout: int, rebooted: bool = False) -> RollbackPlan:
+def plan_rollback(state_dir: StateDir, armed: ArmedGuard, lock_timeout: int, rebooted: bool = False,
+                  takeover: bool = False) -> RollbackPlan:
     """Return what undoes the run that is armed. It has no steps if no module has written.
 
-    ``rebooted``: see ``plan_steps``. Raises ``NetfilterError``.
+    ``rebooted``: the node may have lost the rules of other modules, too. ``takeover``: also restore rules that
+    kube-proxy or Felix manages by now. Raises ``NetfilterError``.
     """
     declare(Purpose.ROLLBACK)
     snapshot = read_snapshot(state_dir, guard.SNAPSHOT)
     if snapshot is None:
         raise StateError(f"{state_dir.file(*guard.SNAPSHOT)} is missing, so the old state is unknown")
-    modules = guard.read_modules(state_dir, guard.WRITTEN) if state_dir.exists(*guard.WRITTEN) else []
-    steps = plan_steps(snapshot, modules, KernelState(lock_timeout), rebooted) if modules or rebooted else []
+    written = guard.read_modules(state_dir, guard.WRITTEN) if state_dir.exists(*guard.WRITTEN) else []
+    programs = {} if takeover else successors(armed)
+    owned = [module for module in MODULE_ORDER if module not in programs]
+    modules = [module for module in owned if module in written]
+    maybe_lost = owned if rebooted else []
+    steps = plan_steps(snapshot, modules, KernelState(lock_timeout), maybe_lost) if modules or maybe_lost else []
     # A run can replace a record without a write.
-    return RollbackPlan(steps, _changed_records(snapshot, [*modules, *snapshot.records]))
+    recorded = [module for module in owned if module in written or module in snapshot.records]
+    return RollbackPlan(steps, _changed_records(snapshot, recorded), _option_records(snapshot, owned),
+                        not_restored=describe_successors(programs, written))
 
 
 def _changed_records(snapshot: Snapshot, modules: Sequence[str]) -> dict[str, Record]:
@@ -125,29 +152,63 @@ def _changed_records(snapshot: Snapshot, modules: Sequence[str]) -> dict[str, Re
     return {module: record for module, record in records.items() if record != read_record(module)}
 
 
+def _option_records(snapshot: Snapshot, modules: Sequence[str]) -> dict[str, Record]:
+    return {module: records for module, records in snapshot.options.items() if module in modules}
+
+
 def _restore(plan: RollbackPlan, log: Log) -> list[str]:
     """Restore rules and records. See ``carry_out``."""
     restored = carry_out(plan.steps, log)
     write_records(plan.records)
+    for module, records in plan.options.items():
+        write_option_records(module, records)
     return restored
 
 
+@contextmanager
+def _recording(log: Log) -> Iterator[None]:
+    """Log a failure of the block as a warning. The node has its old rules by now, which matters most."""
+    try:
+        yield
+    except StateError as error:
+        log(f"warning: {error}")
+
+
 def roll_back(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log, lock_timeout: int = LOCK_TIMEOUT,
-              rebooted: bool = False) -> None:
+              rebooted: bool = False, takeover: bool = False) -> None:
     """Undo the run that is armed. Raises ``NetfilterError`` if that fails. The guard stays armed then."""
+    def restore() -> tuple[list[str], Sequence[str]]:
+        plan = plan_rollback(state_dir, armed, lock_timeout, rebooted, takeover)
+        return _restore(plan, log), plan.not_restored
+
     log(f"rolling back run {armed.run_id}: {reason}")
-    restored = again_after_hang(lambda: _restore(plan_rollback(state_dir, lock_timeout, rebooted), log), log)
-    for action in (partial(history.add, state_dir, history.Run(armed.run_id, armed.since, guard.ROLLED_BACK)),
-                   partial(guard.write_outcome, state_dir, armed.run_id, guard.ROLLED_BACK, reason),
-                   partial(state_dir.remove, *guard.ARMED),
-                   partial(timer.stop, state_dir, armed.timer, armed.run_id),
-                   partial(remove_guard_files, state_dir)):
+    restored, not_restored = again_after_hang(restore, log)
+    for sentence in not_restored:
+        log(f"warning: {sentence}")
+    _disarm(state_dir, armed, "; ".join([reason, *not_restored]), log)
+    nothing = "nothing" if not_restored else "nothing, because nothing had changed"
+    log(f"run {armed.run_id} is rolled back; restored: {', '.join(restored) or nothing}")
+
+
+def _disarm(state_dir: StateDir, armed: ArmedGuard, reason: str, log: Log) -> None:
+    """Record a rollback, as far as the disk allows."""
+    # If armed.json cannot be removed, the run must neither write nor be confirmed.
+    clock.run_out(armed.run_id, armed.since)
+    with _recording(log):
+        # An earlier release has not noted the run when it armed the guard.
+        history.add(state_dir, history.Run(armed.run_id, armed.since, guard.ROLLED_BACK))
+    with _recording(log):
         try:
-            action()
-        except StateError as error:
-            # The node has its old rules, which matters most. Another rollback would change nothing.
-            log(f"warning: {error}")
-    log(f"run {armed.run_id} is rolled back; restored: {', '.join(restored) or 'nothing, because nothing had changed'}")
+            guard.write_outcome(state_dir, armed.run_id, guard.ROLLED_BACK, reason)
+        except WriteError:
+            # It would name the run before this one as the last.
+            state_dir.remove(*guard.LAST)
+            raise
+    with _recording(log):
+        state_dir.remove(*guard.ARMED)
+    timer.stop(state_dir, armed.timer, armed.run_id)
+    with _recording(log):
+        remove_guard_files(state_dir)
 
 
 def plan_previous(state_dir: StateDir, lock_timeout: int) -> RollbackPlan:
@@ -163,23 +224,22 @@ def plan_previous(state_dir: StateDir, lock_timeout: int) -> RollbackPlan:
     configurations = [previous.applied.get(module, Configuration(module, None)) for module in modules
                       if last_applied.read(state_dir, APPLIED, module) != previous.applied.get(module)]
     return RollbackPlan(plan_steps(previous, modules, KernelState(lock_timeout)), _changed_records(previous, modules),
-                        configurations)
+                        _option_records(previous, modules), configurations)
 
 
 def roll_back_previous(state_dir: StateDir, log: Log, lock_timeout: int = LOCK_TIMEOUT) -> None:
     """Undo the last confirmed run. Raises ``NetfilterError`` if that fails. ``finish`` does the rest then."""
     plan = plan_previous(state_dir, lock_timeout)
-    state_dir.write_json({"since": time.time()}, *guard.ROLLING_BACK)
+    if not guard.is_rolling_back(state_dir):
+        state_dir.write_json({"since": time.time()}, *guard.ROLLING_BACK)
     restored = _restore(plan, log)
-    for configuration in plan.configurations:
-        last_applied.store(state_dir, configuration)
     restored += _describe_configurations(plan.configurations)
-    for path in guard.ROLLING_BACK_FILES:
-        state_dir.remove(*path)
-    try:
+    with _recording(log):
+        for configuration in plan.configurations:
+            last_applied.store(state_dir, configuration)
         history.mark_undone(state_dir)
-    except StateError as error:
-        log(f"warning: {error}")
+        for path in guard.ROLLING_BACK_FILES:
+            state_dir.remove(*path)
     log(f"the last confirmed run is rolled back; restored: {', '.join(restored) or 'nothing'}")
 
 
@@ -191,38 +251,54 @@ def _describe_configurations(configurations: Sequence[Configuration]) -> list[st
 def finish(state_dir: StateDir, log: Log, reason: str) -> None:
     """Finish everything that was interrupted, and roll back a run that is armed.
 
-    Call this after a reboot, or if a timer did not roll back in time, which may also be due to a reboot.
+    Call this after a reboot, or if a timer did not roll back in time, which may also be due to a reboot. What
+    cannot be recorded is logged, and stays unfinished.
     """
     if state_dir.exists(*guard.CONFIRMED):
         log("finishing an interrupted confirmation")
-        finish_confirmation(state_dir)
+        try_to_finish_confirmation(state_dir, log)
     armed = guard.read_armed(state_dir)
     if armed is not None:
         roll_back(state_dir, armed, reason, log, rebooted=True)
     if guard.is_rolling_back(state_dir):
         log("finishing the interrupted rollback of the last confirmed run")
         roll_back_previous(state_dir, log)
-    remove_guard_files(state_dir)
+    with _recording(log):
+        remove_guard_files(state_dir)
+
+
+def valid_configurations(state_dir: StateDir) -> list[Configuration]:
+    """Return the last-applied configurations as they will be once a confirmation or a rollback is recorded."""
+    configurations = {configuration.module: configuration for configuration in last_applied.read_all(state_dir)}
+    if state_dir.exists(*guard.CONFIRMED):
+        for module in MODULE_ORDER:
+            if pending := last_applied.read(state_dir, PENDING, module):
+                configurations[module] = pending
+    if guard.is_rolling_back(state_dir) and (previous := read_snapshot(state_dir, guard.PREVIOUS_SNAPSHOT)):
+        for module in guard.read_modules(state_dir, guard.PREVIOUS_WRITTEN):
+            configurations[module] = previous.applied.get(module, Configuration(module, None))
+    return [configurations[module] for module in MODULE_ORDER
+            if module in configurations and configurations[module].params is not None]
 
 
 def roll_back_unattended(state_dir: StateDir, run_id: str, log: Log, deadline: float | None = None) -> bool:
     """Roll back a run if its guard is armed. Return False if that failed in all tries.
 
-    ``deadline``: first wait until then (seconds since the epoch). This is the process that replaces a systemd timer.
+    ``deadline``: first wait until the guard with this deadline expires. This process replaces a systemd timer.
     """
     state_dir.check_versions()
     if deadline is None:
         return run_to_completion(lambda tell: _try_to_roll_back(state_dir, run_id, None, tell), log)
-    # The clock may be set meanwhile, so use the monotonic one.
-    end = time.monotonic() + deadline - time.time()
+    armed = _read_armed(state_dir, run_id, deadline)
+    end = clock.uptime() + (armed.remaining if armed else 0)
     return run_to_completion(lambda tell: not _wait_for_deadline(state_dir, run_id, deadline, end)
                              or _try_to_roll_back(state_dir, run_id, deadline, tell), log)
 
 
 def _wait_for_deadline(state_dir: StateDir, run_id: str, deadline: float, end: float) -> bool:
-    """Sleep until ``end`` of the monotonic clock. Return False as soon as this guard is not armed any more."""
+    """Sleep until ``end`` seconds after the boot. Return False as soon as this guard is not armed any more."""
     while _read_armed(state_dir, run_id, deadline):
-        remaining = end - time.monotonic()
+        remaining = end - clock.uptime()
         if remaining <= 0:
             return True
         time.sleep(min(remaining, _CHECK_SECONDS))
@@ -239,8 +315,8 @@ def _read_armed(state_dir: StateDir, run_id: str, deadline: float | None) -> Arm
     except NewerFormatError:
         raise
     except StateError:
-        now = time.time()
-        return ArmedGuard(run_id, now, deadline or now, timer.available_timer(), agent="")
+        since = clock.armed_since(run_id) or time.time()
+        return ArmedGuard(run_id, since, deadline or since, timer.available_timer(), agent="")
     return armed if armed and armed.run_id == run_id and deadline in (None, armed.deadline) else None
 
 
@@ -254,7 +330,7 @@ def _try_to_roll_back(state_dir: StateDir, run_id: str, deadline: float | None, 
                     roll_back(state_dir, armed, _reason(armed), log)
                 else:
                     log(f"run {run_id} has no guard armed, so there is nothing to roll back")
-                    finish_confirmation(state_dir)
+                    try_to_finish_confirmation(state_dir, log)
                 return True
         except NetfilterError as error:
             log(f"the rollback of run {run_id} FAILED: {error}")

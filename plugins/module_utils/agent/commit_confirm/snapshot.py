@@ -17,6 +17,7 @@ from ...state_dir import StateDir
 from ...stored.format import StateError
 from ...stored.formats import LAST_APPLIED
 from .. import last_applied
+from ..earlier_runs import read_option_records
 from ..entry_records import ENTRY_MODULES, Record, read_record
 from ..last_applied import Configuration
 from .owned import TABLES, OwnedState
@@ -44,6 +45,8 @@ class Snapshot(NamedTuple):
     parts: Mapping[str, str | None] = {}
     #: The records of the entries by module. Empty if they are unknown.
     records: Mapping[str, Record] = {}
+    #: The same for the records of the options.
+    options: Mapping[str, Record] = {}
 
 
 def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
@@ -57,7 +60,8 @@ def take_snapshot(state_dir: StateDir, lock_timeout: int) -> Snapshot:
         families[family] = FamilySnapshot({one.tool.backend: owned.select(one.dump.tables) for one in current},
                                           node.sets(sorted(owned.sets), needed=False))
     return Snapshot(families, {one.module: one for one in last_applied.read_all(state_dir)}, read_tables(node),
-                    read_parts(node), {module: read_record(module) for module in ENTRY_MODULES})
+                    read_parts(node), {module: read_record(module) for module in ENTRY_MODULES},
+                    {module: read_option_records(module) for module in last_applied.MODULE_ORDER})
 
 
 def find_all_tools(node: NodeState) -> dict[str, IptablesTools]:
@@ -89,7 +93,8 @@ def write_snapshot(state_dir: StateDir, snapshot: Snapshot, path: tuple[str, str
     } for family, content in snapshot.families.items()}
     applied = {module: LAST_APPLIED.stamp(one.to_json()) for module, one in snapshot.applied.items()}
     state_dir.write_json({"families": families, "applied": applied, "nftables": dict(snapshot.tables),
-                          "calico": dict(snapshot.parts), "records": dict(snapshot.records)}, *path)
+                          "calico": dict(snapshot.parts), "records": dict(snapshot.records),
+                          "options": dict(snapshot.options)}, *path)
 
 
 def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None:
@@ -107,7 +112,8 @@ def read_snapshot(state_dir: StateDir, path: tuple[str, str]) -> Snapshot | None
         return Snapshot(families, {module: Configuration.from_json(LAST_APPLIED.read(content, file), file, module)
                                    for module, content in found["applied"].items()},
                         dict(found["nftables"]), dict(found["calico"]),
-                        {module: dict(record) for module, record in found["records"].items()})
+                        {module: dict(record) for module, record in found["records"].items()},
+                        {module: dict(record) for module, record in found["options"].items()})
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         raise StateError(f"{file} is damaged: {error!r}") from None
 

@@ -28,7 +28,6 @@ from ...node_state.state import NodeState
 from ...reconcile.flow_cleanup import finish_cleanup, merge_selectors, recorded_selectors, start_cleanup
 from ...reconcile.iptables.apply import changed_chains, undo_change
 from ...reconcile.iptables.change import FamilyState, PlannedChange
-from ..modules import MODULES
 from .owned import TABLES, OwnedState
 from .parts import PART_OWNERS, PartStep, floating_ip_rules, parse_parts, plan_parts
 from .snapshot import FamilySnapshot, Snapshot, find_all_tools, read_rules
@@ -82,11 +81,12 @@ class RollbackStep(NamedTuple):
 Step = Union[RollbackStep, TableStep, PartStep]
 
 
-def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState, rebooted: bool = False) -> list[Step]:
+def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState,
+               maybe_lost: Collection[str] = ()) -> list[Step]:
     """Return the steps that restore what these modules own. Reads the node and writes nothing.
 
-    What other modules own stays as it is, because kube-proxy or Felix may manage it. ``rebooted``: the node may have
-    lost all rules. Then also restore what another module owns, if nothing of it exists. Raises ``NetfilterError``.
+    What other modules own stays as it is, because kube-proxy or Felix may manage it. ``maybe_lost``: modules
+    whose rules a reboot may have removed. They are restored, too, if nothing of them exists. Raises ``NetfilterError``.
     """
     renew_limit()
     tools = find_all_tools(node)
@@ -96,22 +96,22 @@ def plan_steps(snapshot: Snapshot, modules: Collection[str], node: NodeState, re
     families = dict.fromkeys((*snapshot.families, *node.families(include_disabled=True)))
     parts = parse_parts(snapshot.parts)
     steps = [step for family in families if family in tools for step in _plan_family(
-        node, tools[family], snapshot.families.get(family, FamilySnapshot({}, {})), modules, rebooted,
+        node, tools[family], snapshot.families.get(family, FamilySnapshot({}, {})), modules, maybe_lost,
         floating_ip_rules(parts.get(family)))]
     # If a mode or a dataplane has changed since, the old rules must be complete before the new ones are removed.
-    first, last = _plan_parts(node, snapshot, parts, modules, rebooted, steps)
+    first, last = _plan_parts(node, snapshot, parts, modules, maybe_lost, steps)
     if first:
         steps = [step._replace(needs=[first.label]) if step.has_chains_of(first.modules) else step for step in steps]
     last = last._replace(needs=[step.label for step in steps])
-    tables = plan_tables(node, snapshot.tables, modules, rebooted)
+    tables = plan_tables(node, snapshot.tables, modules, maybe_lost)
     return [*tables, first, *steps, last] if any(snapshot.tables.values()) else [first, *steps, *tables, last]
 
 
 def _plan_parts(node: NodeState, snapshot: Snapshot, parts: Mapping[str, NftTable], modules: Collection[str],
-                rebooted: bool, steps: Sequence[RollbackStep]) -> tuple[PartStep, PartStep]:
+                maybe_lost: Collection[str], steps: Sequence[RollbackStep]) -> tuple[PartStep, PartStep]:
     """Return the steps for the tables ``calico``: of the modules that had no rules in iptables, and of the others."""
     def is_lost(module: str) -> bool:
-        return rebooted and felix_names.TABLE not in node.table_names() and not any(
+        return module in maybe_lost and felix_names.TABLE not in node.table_names() and not any(
             step.has_chains_of([module]) for step in steps)
 
     owners = [name for name in PART_OWNERS if name in modules or is_lost(name)]
@@ -131,14 +131,13 @@ def _has_chains(family: str, modules: Collection[str], backends: Iterable[Tables
 
 
 def _plan_family(node: NodeState, tools: IptablesTools, snapshot: FamilySnapshot, modules: Collection[str],
-                 rebooted: bool, nftables_floating_ips: Sequence[str]) -> Iterator[RollbackStep]:
+                 maybe_lost: Collection[str], nftables_floating_ips: Sequence[str]) -> Iterator[RollbackStep]:
     """``nftables_floating_ips``: the rules for floating IPs that the snapshot has in nftables. Their flows stay."""
     family = tools.family
     current = {one.tool.backend: one for one in read_rules(node, family, AUTO)}
-    if rebooted:
-        modules = [name for name in MODULES
-                   if name in modules or not _exists(OwnedState(family, (name,)), current.values(), node)]
-    owned = OwnedState(family, modules)
+    lost = [name for name in maybe_lost
+            if name not in modules and not _exists(OwnedState(family, (name,)), current.values(), node)]
+    owned = OwnedState(family, [*modules, *lost])
     for backend, tables in snapshot.tables.items():
         if backend not in current and any(owned.chains(tables).values()):
             if backend not in tools.by_backend:

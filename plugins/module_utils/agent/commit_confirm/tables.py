@@ -77,13 +77,13 @@ def read_tables(node: NodeState) -> dict[str, str | None]:
 
 
 def plan_tables(node: NodeState, before: Mapping[str, str | None], modules: Collection[str],
-                rebooted: bool) -> Iterator[TableStep]:
+                maybe_lost: Collection[str]) -> Iterator[TableStep]:
     """Yield the steps that restore the tables of a snapshot, if these modules own them.
 
-    ``rebooted``: also restore tables that no longer exist.
+    ``maybe_lost``: see ``plan_steps``.
     """
     exists = TABLE in node.table_names()
-    if not (_MODULE in modules or (rebooted and not exists)) or not (exists or any(before.values())):
+    if not (_MODULE in modules or (_MODULE in maybe_lost and not exists)) or not (exists or any(before.values())):
         return
     nft = Nft()
     for family, text in before.items():

@@ -8,14 +8,14 @@
 
 from __future__ import annotations
 
-import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 
 from ...reconcile.flow_cleanup import finish_cleanup, is_interrupted, recorded_selectors
 from ...runtime_files import is_running, read_runtime_file, write_runtime_file
 from ...state_dir import APPLIED, FOLLOW, StateDir
 from .. import last_applied
 from ..commit_confirm import guard
+from ..last_applied import Configuration
 from ..lock import LockedError, locked
 from .markers import UNFINISHED_RESTORE, MarkerCheck
 
@@ -29,47 +29,48 @@ def restore(state_dir: StateDir, log: Log) -> bool:
     """Restore the last confirmed state after a reboot. Return False if a module failed."""
     with locked(state_dir, "restore"):
         state_dir.check_versions()
-        if _is_unfinished(state_dir):
-            from ..commit_confirm.rollback import finish
-
-            finish(state_dir, log, "the node was rebooted, or restore was run by hand")
-        return _reapply(state_dir, log)
+        return _reapply(state_dir, _finish(state_dir, log, "the node was rebooted, or restore was run by hand"), log)
 
 
 def heal(state_dir: StateDir, log: Log) -> bool:
     """Restore what is missing. Return False if a module failed. Does nothing while another program changes the node."""
     # The program that follows the cluster restores newer rules than those of the last-applied configuration.
-    if (is_running(FOLLOW) or not state_dir.exists(APPLIED)) and not _is_unfinished(state_dir):
+    if (is_running(FOLLOW) or not state_dir.exists(APPLIED)) and not guard.is_unfinished(state_dir):
         write_runtime_file(UNFINISHED_RESTORE, {})
         return True
     try:
         with locked(state_dir, "heal", wait=0):
             armed = guard.read_armed(state_dir)
-            if armed is not None and time.time() < armed.deadline + _GRACE_SECONDS:
+            if armed is not None and armed.remaining > -_GRACE_SECONDS:
                 return True
-            if _is_unfinished(state_dir):
-                from ..commit_confirm.rollback import finish
-
-                finish(state_dir, log, "the guard had expired, but its timer did not roll back")
-            if _is_damaged(state_dir, log):
-                return _reapply(state_dir, log)
+            configurations = _finish(state_dir, log, "the guard had expired, but its timer did not roll back")
+            # That program goes on while a confirmation cannot be recorded.
+            if is_running(FOLLOW) and state_dir.exists(*guard.CONFIRMED):
+                return True
+            if _is_damaged(state_dir, configurations, log):
+                return _reapply(state_dir, configurations, log)
             _finish_cleanup(log)
             return True
     except LockedError:
         return True
 
 
-def _is_unfinished(state_dir: StateDir) -> bool:
-    """Return True if a guard is armed, or if a confirmation or a rollback was interrupted."""
-    return state_dir.exists(*guard.ARMED) or state_dir.exists(*guard.CONFIRMED) or guard.is_rolling_back(state_dir)
+def _finish(state_dir: StateDir, log: Log, reason: str) -> list[Configuration]:
+    """End a guard or what was interrupted. Return the configurations that the node must have then."""
+    if not guard.is_unfinished(state_dir):
+        return list(last_applied.read_all(state_dir))
+    from ..commit_confirm.rollback import finish, valid_configurations
+
+    finish(state_dir, log, reason)
+    return valid_configurations(state_dir)
 
 
-def _is_damaged(state_dir: StateDir, log: Log) -> bool:
+def _is_damaged(state_dir: StateDir, configurations: Sequence[Configuration], log: Log) -> bool:
     if read_runtime_file(UNFINISHED_RESTORE):
         log("the last attempt to restore the rules did not finish")
         return True
     check, damaged = MarkerCheck(), False
-    for configuration in last_applied.read_all(state_dir):
+    for configuration in configurations:
         path = state_dir.file(APPLIED, configuration.module + ".json")
         for text in check.missing(configuration.markers or {}, path):
             log(f"{configuration.module}: missing: {text}")
@@ -83,7 +84,7 @@ def _finish_cleanup(log: Log) -> None:
         log(f"deleted {finish_cleanup(recorded_selectors())} stale flows of an interrupted run")
 
 
-def _reapply(state_dir: StateDir, log: Log) -> bool:
+def _reapply(state_dir: StateDir, configurations: Sequence[Configuration], log: Log) -> bool:
     from .reapply import reapply
 
-    return reapply(state_dir, last_applied.read_all(state_dir), log)
+    return reapply(state_dir, configurations, log)
