@@ -3,9 +3,9 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Reads and records what a run may inherit from earlier runs.
 
-Rules do not tell whether kube-proxy or a task chose an option. So each run that may write records the options that it
-was given. The record is in ``/run``, which lasts as long as the rules, and it only grows, because a rollback can bring
-back the rules of any earlier run. The last-applied configuration has the same information for the time after a reboot.
+Rules do not tell whether kube-proxy, a task or a default chose an option. So each run that may write records that.
+The records are in ``/run``, which lasts as long as the rules, and a rollback restores them with the rules. The
+last-applied configuration has the same information for the time after a reboot.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from ..state_dir import APPLIED, PENDING, StateDir
 from ..stored.format import NewerFormatError, StateError
 from . import last_applied
 from .last_applied import Configuration
+from .result_cache import has_tables_of
 
 _RECORDS = ("explicit", "origins")
 
@@ -39,19 +40,24 @@ def last_configuration(state_dir: StateDir, module: str, guarded: bool = False) 
 def read_earlier_runs(state_dir: StateDir, module: str, guarded: bool = False) -> EarlierRuns:
     """Return what a run may inherit from earlier runs of its module. Raises ``NewerFormatError``."""
     stored, recorded = last_configuration(state_dir, module, guarded), _recorded(module)
+    origins = read_runtime_file(f"origins-{module}")
     if stored.params is None:
-        return EarlierRuns({}, recorded)
+        return EarlierRuns({}, recorded, origins=origins)
     explicit = recorded if stored.explicit is None else frozenset(stored.explicit)
     inherited = {name: value for name, value in stored.params.items() if name not in explicit}
-    return EarlierRuns({**inherited, **(stored.kept or {})}, recorded | explicit)
+    return EarlierRuns({**inherited, **(stored.kept or {})}, recorded | explicit, origins=origins,
+                       has_applied_tables=has_tables_of(state_dir, stored))
 
 
 def record_run(module: str, found: Detection[ModuleOptions]) -> None:
-    """Record the explicit options of a run whose desired state the node now has."""
+    """Record the options of a run whose desired state the node now has."""
     recorded = _recorded(module)
-    names = recorded.difference(found.adopted).union(found.explicit) if found.params.state == "present" else set()
+    names = recorded.union(found.explicit) if found.params.state == "present" else set()
     if names != recorded:
         write_runtime_file(f"explicit-{module}", {"options": sorted(names)} if names else {})
+    # The rules of another family can remain.
+    if found.origins != read_runtime_file(f"origins-{module}") and (found.origins or not found.params.families):
+        write_runtime_file(f"origins-{module}", found.origins)
 
 
 def read_option_records(module: str) -> dict[str, Any]:

@@ -48,6 +48,16 @@ def is_cacheable(state_dir: StateDir, configuration: Configuration) -> bool:
         params["cluster"])
 
 
+def has_tables_of(state_dir: StateDir, configuration: Configuration) -> bool:
+    """Return True if nftables has not changed since a run that has kept the same as this configuration."""
+    try:
+        cached = state_dir.read_json(CACHE, f"result-{configuration.module}.json") or {}
+    except StateError:
+        return False
+    return ("nftables" in cached and cached.get("kept") == configuration.kept
+            and cached["nftables"] == nft_identity(current_generation()))
+
+
 class ResultCache:
     """The cached result of one module. ``facts``: what the result depends on besides the parameters and the rules."""
 

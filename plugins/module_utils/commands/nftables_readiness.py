@@ -20,6 +20,7 @@ from ..kube_proxy.options import NFTABLES
 from ..netfilter.kernel.programs import node_path
 from ..reconcile.context import RunContext
 from ..reconcile.definition import EarlierRuns
+from ..reconcile.detection import with_texts
 from ..state_dir import StateDir
 
 
@@ -49,7 +50,8 @@ def check_readiness(given: dict[str, Any], warnings: list[str]) -> dict[str, Any
         objects = None if found.params.mode == NFTABLES else cluster_objects(found.params, found.objects, warnings)
         findings = check_switch(Switch(found.params, objects or (), context, warnings))
     changes = [finding for finding in findings if finding.severity != UNKNOWN]
-    return {"changed": False, "ready": not findings, "mode": found.params.mode, "detected": found.detected,
+    return {"changed": False, "ready": not findings, "mode": found.params.mode,
+            "detected": with_texts(found.detected),
             "findings": list(map(_public, changes)), "counts": dict(Counter(finding.code for finding in changes)),
             "not_checked": [{"kind": finding.code, "reason": finding.evidence} for finding in findings
                             if finding.severity == UNKNOWN]}

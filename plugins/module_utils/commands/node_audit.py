@@ -110,7 +110,7 @@ def audit_node(request: AuditRequest, open_saved: Callable[[str], NodeState] | N
         by_source.setdefault(params.saves or "", []).append(comparison)
         if not params.saves and not request.states:
             earlier = read_earlier_runs(StateDir(node_path(request.modules[name]["state_dir"])), name)
-            kernel.facts[earlier_runs_fact(name)] = earlier.params, sorted(earlier.explicit)
+            kernel.facts[earlier_runs_fact(name)] = earlier.to_fact()
     _add_requested_parts(kernel, request)
     changes = Changes(request.snapshot, request.entries(), request.problem)
     audits: list[ModuleAudit] = []

@@ -32,6 +32,7 @@ from ..node_state.state import NodeState
 from ..reconcile.assumed_state import AssumedState
 from ..reconcile.context import RunContext
 from ..reconcile.dataplane import Dataplane, DataplanePlan, PlanSummary, RunPlan
+from ..reconcile.detection import with_texts
 from ..reconcile.iptables.dataplane import IptablesDataplane
 from ..reconcile.replacement import Replacement
 from ..reconcile.result import RunResult
@@ -71,7 +72,7 @@ def preview_this_node(request: PreviewRequest) -> dict[str, Any]:
     node = KernelState(max(params["lock_timeout"] for params in request.modules.values()), read_only=True)
     for name, params in request.modules.items():
         earlier = read_earlier_runs(StateDir(params["state_dir"]), name)
-        node.facts[earlier_runs_fact(name)] = earlier.params, sorted(earlier.explicit)
+        node.facts[earlier_runs_fact(name)] = earlier.to_fact()
     return preview(request, node)
 
 
@@ -164,7 +165,8 @@ class _Preview:
         traffic = traffic_of(plan.rules_changes(), plan.service_of, self.limit) if plan else None
         warnings = [warning for warning in (*dataplane.warnings, *context.warnings) if warning not in old_warnings]
         warnings += foreign_source_warnings(traffic) if traffic else []
-        result = RunResult(plan.summary()._replace(notes=()), traffic=traffic, detected=sides.before.detected,
+        result = RunResult(plan.summary()._replace(notes=()), traffic=traffic,
+                           detected=with_texts(sides.before.detected),
                            option_changes=sides.option_changes or None, is_node=sides.before.is_node,
                            warnings=[*sides.warnings, *warnings, *self._node.warnings])
         if substitute:

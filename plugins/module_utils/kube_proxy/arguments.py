@@ -68,6 +68,8 @@ class ProxyParams(ModuleOptions):
     localhost_gate: bool | None = None
     #: The networks of cluster IPs that the last-applied tables had, of both families.
     kept_service_cidrs: Sequence[str] = ()
+    #: Where the values come from; see ``detect/past_runs.py``. The rules do not depend on it.
+    origins: Mapping[str, Any] | None = None
 
     @classmethod
     def module_arguments(cls) -> dict[str, Any]:

@@ -73,6 +73,10 @@ class WritableMode(ProxyMode, ABC, Generic[_Plan]):
         """Return the options that its rules on the node show, and the versions that write such rules."""
 
     @abstractmethod
+    def read_node_ports(self, context: RunContext) -> dict[str, list[str]]:
+        """Return the CIDRs on which its rules accept node ports, for each family whose rules were not flushed."""
+
+    @abstractmethod
     def options_in(self, plan: _Plan, is_desired: bool) -> dict[str, Any]:
         """Return the options that the desired or the current rules of a plan show."""
 

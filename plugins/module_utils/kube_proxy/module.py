@@ -30,6 +30,7 @@ from .checks import nearest_names
 from .detect.detect import detect
 from .detect.localhost import is_gate_on
 from .detect.old_options import observed_changes
+from .detect.past_runs import ORIGINS
 from .iptables.chain_names import endpoint_chain
 from .iptables.desired import absent_state
 from .iptables.ownership import TABLES
@@ -111,7 +112,7 @@ def facts(params: ProxyParams, node: NodeState) -> object:
     return [_node_addresses(params.node_addresses, node), _tcp_be_liberal(params.tcp_be_liberal, node),
             node.hostname(), other_proxies(node), replaced_mode(mode_named(params.mode), node) is not None,
             # Without kube-proxy, the gate follows from the rules.
-            params.localhost_gate if node.programs(PROXY_PROGRAMS) else None]
+            params.localhost_gate if node.programs(PROXY_PROGRAMS) else None, params.origins]
 
 
 def review(found: Detection[ProxyParams], context: RunContext, plans: Sequence[DataplanePlan]) -> dict[str, Any]:
@@ -125,7 +126,7 @@ def review(found: Detection[ProxyParams], context: RunContext, plans: Sequence[D
 
 
 def _kept(params: ProxyParams, plan: DataplanePlan) -> dict[str, Any]:
-    return mode_named(params.mode).kept_in(plan, params.proxy_version)
+    return {**mode_named(params.mode).kept_in(plan, params.proxy_version), ORIGINS: params.origins}
 
 
 def needed_kinds(found: Detection[ProxyParams], read: set[str], _context: RunContext) -> Iterator[str]:

@@ -26,6 +26,7 @@ PRIMARY = "primary"
 DROP_BIT = 15
 #: The smallest network of each family that makes kube-proxy listen on localhost in nftables mode.
 LOCALHOST_CIDRS = {IPV4: "127.0.0.1/32", IPV6: "::1/128"}
+EVERY_ADDRESS = {IPV4: "0.0.0.0/0", IPV6: "::/0"}
 
 _CIDR_MODES = ("cluster_cidr", "node_cidr")
 _INTERFACE_MODES = ("bridge_interface", "interface_prefix")

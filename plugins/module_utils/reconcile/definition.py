@@ -34,6 +34,14 @@ class EarlierRuns(NamedTuple):
     #: ``exclusive`` get them.
     record: Mapping[str, Any] = {}
     stored: Mapping[str, Any] = {}
+    #: ``Detection.origins`` of the last run since the node has started.
+    origins: Mapping[str, Any] = {}
+    #: True if it is certain that nftables has not changed since a run with the last-applied configuration.
+    has_applied_tables: bool = False
+
+    def to_fact(self) -> tuple[Any, ...]:
+        """Return what :func:`earlier_runs_on` reads."""
+        return self.params, sorted(self.explicit), self.origins
 
 
 @dataclass(frozen=True)
@@ -53,8 +61,6 @@ class Detection(Generic[Params_co]):
     #: The options that later runs must not inherit from this one, because a task or an object has set them. When
     #: that setting is removed, its value must disappear, too.
     explicit: Collection[str] = ()
-    #: The options that a running program has told. They are inherited, even if they were explicit earlier.
-    adopted: Collection[str] = ()
     #: Why the run must not write: it would need the value of an option that is unknown. An audit still compares.
     unknown: str = ""
     #: The options of the run with their origins, as JSON. Later runs get them as ``EarlierRuns.origins``.
@@ -107,5 +113,6 @@ class ModuleDefinition(Generic[Params_co]):
 
 def earlier_runs_on(module: str, node: NodeState) -> EarlierRuns:
     """Return what an audit or a preview has noted in the node state about the earlier runs of a module."""
-    inherited, explicit = node.facts.get(earlier_runs_fact(module), ({}, ()))
-    return EarlierRuns(inherited, frozenset(explicit))
+    # An archive of an older release has no origins.
+    inherited, explicit, *origins = node.facts.get(earlier_runs_fact(module), ({}, ()))
+    return EarlierRuns(inherited, frozenset(explicit), origins=origins[0] if origins else {})

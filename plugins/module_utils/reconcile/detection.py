@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any, TypeVar
 
@@ -29,6 +29,13 @@ def detect_options(module: ModuleDefinition[_Params], params: _Params, context: 
     return module.detect(params, context, earlier, objects)
 
 
+def with_texts(detected: Mapping[str, Mapping[str, Any]] | None) -> dict[str, dict[str, Any]] | None:
+    """Return the result ``detected``, which has the text of each source."""
+    if detected is None:
+        return None
+    return {name: {**setting, "source": str(setting["source"])} for name, setting in detected.items()}
+
+
 def result_of_run(found: Detection[ModuleOptions], context: RunContext,
                   carry_out: Callable[[], RunResult]) -> RunResult:
     """Carry out a run if there is something to compare, and add the detected options and all warnings to its result.
@@ -38,7 +45,7 @@ def result_of_run(found: Detection[ModuleOptions], context: RunContext,
     context.newer = found.newer
     try:
         if not found.not_compared:
-            result = carry_out()._replace(detected=found.detected)
+            result = carry_out()._replace(detected=with_texts(found.detected))
             context.warnings += context.node.warnings
             if result.summary:
                 result = result._replace(

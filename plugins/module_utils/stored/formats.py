@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import re
 
-from . import version_1
+from . import version_1, version_5
 from .format import Content, Format
 
 
@@ -35,8 +35,9 @@ def _with_feature_gates(old: Content) -> Content:
 #: Version 3 adds Calico's dataplane ``nftables``, and the markers for its sets.
 #: Version 4 adds ``kept``. It is empty for older files, until their module runs again.
 #: Version 5 adds the option ``feature_gates``.
-LAST_APPLIED = Format("last-applied configuration", [version_1.last_applied, dict,
-                                                     lambda old: {**old, "kept": {}}, _with_feature_gates])
+#: Version 6 adds ``kept.origins`` of ``kube_nat_chains``.
+LAST_APPLIED = Format("last-applied configuration", [
+    version_1.last_applied, dict, lambda old: {**old, "kept": {}}, _with_feature_gates, version_5.last_applied])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
 #: Version 4 adds the records of entries. In older files they are unknown, so a rollback removes those of its modules.
 #: Version 5 adds the records of options. In older files they are unknown, so a rollback leaves them.
@@ -71,7 +72,8 @@ LAST_RUN = Format("last run")
 #: Version 2 adds parts, and fields at the end of links and routes. Where they are missing, they read as unknown.
 #: Version 3 lists the tables that have native rules.
 #: Version 4 adds parts and fields as version 2 does, such as WireGuard peers and BGP sessions.
-COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict])
+#: Version 5 adds the options of the last run to the facts about earlier runs.
+COLLECTED_NODE = Format("collected node", [dict, _with_native_tables, dict, dict])
 POD_NAMES = Format("pod names")
 
 #: The version of each format that the node agent reads.

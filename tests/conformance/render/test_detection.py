@@ -8,9 +8,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import Source, combine
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.decide import Clues, Evidence
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.node_ports import NodePorts
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import Source, decide_layout
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.desired import desired_state
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.iptables.read_options import (
+    node_port_cidrs,
     options_from_rules,
     versions_from_rules,
 )
@@ -18,6 +21,7 @@ from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.versions 
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.model import FAMILIES
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.plan.tables import plan_family
 from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.rules.save_format import parse
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.origin import Origin
 from conformance.cases import Case, all_cases, cluster_for, options_for
 
 _OPTIONS = ("layout", "detect_local", "masquerade_all", "masquerade_bit", "nodeport_addresses", "localhost_nodeports")
@@ -30,12 +34,14 @@ _VERSION_UNKNOWN = {"r003", "r004", "r005", "r007", "r010", "r012", "r015", "r01
 def _differs(case: Case, version: str, node_version: str | None) -> bool:
     """Return whether an audit with detected options reports a difference."""
     saves = {family: case.dump(version, family).read_text(encoding="utf-8") for family in FAMILIES}
-    sources = [Source("rules", options_from_rules(saves), versions_from_rules(saves))]
+    sources = [Source(Origin.RULES, versions_from_rules(saves))]
     if node_version:
-        sources.append(Source("node", {}, [node_version]))
-    detected, warnings = combine(_OPTIONS, sources)
+        sources.append(Source(Origin.NODE_OBJECT, [node_version]))
+    warnings: list[str] = []
+    clues = Clues(Evidence(options_from_rules(saves), node_ports=NodePorts(node_port_cidrs(saves))))
+    found = {"layout": decide_layout(sources, warnings)[0],
+             **{name: clues.decide(name).known.value for name in _OPTIONS[1:]}}
     assert warnings == []
-    found = {name: one["value"] for name, one in detected.items()}
     detect_local = found["detect_local"] or {"mode": "", "cidrs": [], "interface": None}
     options = replace(
         options_for(case, version), version=PROXY_VERSIONS[found["layout"]], detect_local=detect_local["mode"],

@@ -56,7 +56,7 @@ def test_replacing_kube_proxy_keeps_its_options(kube_node: Node, tmp_path: Path)
     rules = kube_node.saves()
     result = kube_node.four_ways(**node_of_cluster)
     assert not result["changed"]
-    assert values(result) == {**OPTIONS, "layout": values(result)["layout"], "nodeport_addresses": ["192.0.2.11/32"]}
+    assert values(result) == {**OPTIONS, "layout": values(result)["layout"]}
     assert result["detected"]["masquerade_bit"]["source"] == "rules on the node"
     assert kube_node.saves() == rules
 
@@ -179,7 +179,7 @@ def test_the_default_node_port_address_of_a_stopped_proxy_in_nftables_mode_is_no
 @pytest.mark.parametrize(("mode", "configured", "follows"), [
     ("nftables", [], True), ("nftables", ["198.51.100.0/24"], True), ("iptables", ["198.51.100.0/24"], True),
     ("nftables", None, False), ("iptables", None, False),
-    # This ConfigMap would open node ports on all addresses, so the node had another configuration.
+    # This ConfigMap would open node ports on all addresses, so the node keeps its networks.
     ("iptables", [], False)])
 def test_a_former_address_in_the_rules_does_not_overrule_the_cluster(
     nft_node: Node, tmp_path: Path, mode: str, configured: list[str] | None, follows: bool
@@ -202,8 +202,7 @@ def test_a_former_address_in_the_rules_does_not_overrule_the_cluster(
     nft_node.ip("addr", "del", "192.0.2.11/24", "dev", "eth0")
     nft_node.ip("addr", "add", "198.51.100.11/24", "dev", "eth0")
     result = nft_node.module(**options)
-    assert values(result)["nodeport_addresses"] == (configured if follows else ["192.0.2.11/32"])
+    assert values(result)["nodeport_addresses"] == (configured if follows else ["192.0.2.0/24"])
     assert ("198.51.100.11" in nft_node.exec("nft", "list ruleset")) == follows
-    assert ("192.0.2.11, which this node no longer has" in str(result["warnings"])) != follows
-    if follows:
-        assert not nft_node.module(**options)["changed"]
+    assert ("but the ConfigMap kube-proxy has []" in str(result["warnings"])) == (configured == [] and not follows)
+    assert not nft_node.module(**options)["changed"]

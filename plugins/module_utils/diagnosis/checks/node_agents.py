@@ -44,7 +44,7 @@ def _of_family(view: NodeView) -> Iterator[Finding | Fact]:
 
 def _needed_programs(view: NodeView) -> Iterator[tuple[str, bool]]:
     """Yield the title of each program, and whether it runs."""
-    last_applied, _explicit = view.state.facts.get(earlier_runs_fact("kube_nat_chains"), ({}, ()))
+    last_applied, *_others = view.state.facts.get(earlier_runs_fact("kube_nat_chains"), ({}, ()))
     if view.has_own_rules and not last_applied:
         yield _PROXY, bool(view.state.programs(PROXY_PROGRAMS))
     cni = view.network.cni

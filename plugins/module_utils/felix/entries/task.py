@@ -17,6 +17,7 @@ from ...netfilter.model import FAMILIES
 from ...option_table import AUTO
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection, EarlierRuns, ModuleDefinition
+from ...reconcile.origin import Origin
 from .. import names
 from ..desired import ManagerRules
 from ..options import APPEND, IPTABLES, NFTABLES
@@ -27,7 +28,7 @@ from .listing import Listing, iptables_listing, nftables_listing
 
 _KEPT = "other entries on the node"
 #: What the other entries have counts more than these sources. The task and Felix's configuration count most.
-_WEAK_SOURCES = ("default", "rules on the node", "last-applied configuration")
+_WEAK_SOURCES = (Origin.DEFAULT, Origin.RULES, Origin.LAST_APPLIED)
 
 
 def with_single_entries(module: ModuleDefinition[Options], kind: EntryKind[Options]) -> ModuleDefinition[Options]:

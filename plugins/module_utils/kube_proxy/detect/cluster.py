@@ -8,31 +8,32 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping, Sequence
 from contextlib import suppress
-from typing import Any
+from typing import Any, NamedTuple
 
 from ...cluster.kept_fields import PROXY_CONFIG_KEY
 from ...cluster.lenient import value_at
 from ...cluster.reduce import is_proxy_config
-from ...netfilter.rules.addresses import parse_address, parse_network
-from ..options import IPTABLES, LOCALHOST_CIDRS, PRIMARY
+from ...netfilter.rules.addresses import family_of, is_loopback, parse_address
+from ...reconcile.origin import Origin
+from ..options import IPTABLES
 from ..versions import PROXY_VERSIONS
 from .configuration import gates_in_configuration, options_in_configuration
 from .sources import Source, source_with_version
 
-#: The names of the sources.
-PROXY_CONFIG, NODE_OBJECT = "ConfigMap kube-proxy", "Node object"
 
-_NODE_CIDR: dict[str, Any] = {"mode": "node_cidr", "cidrs": [], "interface": None}
+class ClusterClues(NamedTuple):
+    """What the ConfigMap ``kube-system/kube-proxy`` and the Node object tell."""
+
+    #: All options; none without the ConfigMap.
+    options: Mapping[str, Any] = {}
+    version: Source = Source(Origin.NODE_OBJECT)
+    pod_cidrs: Sequence[Any] = ()
+    #: The addresses among which ``primary`` selects.
+    primary: Sequence[str] = ()
 
 
-def add_cluster(rules: Sequence[Source], objects: Iterable[Any], node_name: str, warnings: list[str],
-                implied: Sequence[str] = (), former: Sequence[str] = ()) -> list[Source]:
-    """Return the sources ``rules``, the ConfigMap ``kube-system/kube-proxy`` and the Node object, as far as they exist.
-
-    Fields that do not have the expected type are ignored: the module reports them when it reads the cluster.
-    ``implied``: the addresses that may be the only ones to accept node ports if none are configured.
-    ``former``: the CIDRs of addresses that only the rules still have. They contradict no configuration.
-    """
+def read_clues(objects: Sequence[Any], node_name: str, warnings: list[str]) -> ClusterClues:
+    """Return what the objects tell. Fields of another type are ignored: the module reports them later."""
     configuration: dict[str, Any] = {}
     node: Any = None
     for item in objects:
@@ -45,14 +46,13 @@ def add_cluster(rules: Sequence[Source], objects: Iterable[Any], node_name: str,
     pod_cidrs = value_at(node, "spec", "podCIDRs") or [value_at(node, "spec", "podCIDR")]
     info = value_at(node, "status", "nodeInfo")
     version = str(value_at(info, "kubeProxyVersion") or value_at(info, "kubeletVersion") or "")
-    of_node = source_with_version(NODE_OBJECT, {}, version, warnings)
-    return [
-        *(source._replace(options=_complete(source.options, configuration, pod_cidrs, implied, former))
-          for source in rules),
-        Source(PROXY_CONFIG, configuration),
+    of_node = source_with_version(Origin.NODE_OBJECT, version, warnings)
+    return ClusterClues(
+        configuration,
         # A node without rules must not get the faults of an early patch release because of its kubelet.
         of_node._replace(versions=[PROXY_VERSIONS[name].minor for name in of_node.versions]),
-    ]
+        [cidr for cidr in pod_cidrs if cidr] if isinstance(pod_cidrs, list) else (),
+        [ip for ip in node_addresses([node], node_name) if family_of(ip) and not is_loopback(parse_address(ip))])
 
 
 def node_addresses(objects: Iterable[Any], node_name: str) -> list[str]:
@@ -79,43 +79,3 @@ def configured_gates(objects: Iterable[Any]) -> dict[str, bool] | None:
         with suppress(ValueError, TypeError):
             return gates_in_configuration(json.loads(value_at(item, "data", PROXY_CONFIG_KEY)))
     return None
-
-
-def _complete(rules: Mapping[str, Any], configuration: Mapping[str, Any], pod_cidrs: Sequence[Any],
-              implied: Sequence[str], former: Sequence[str]) -> dict[str, Any]:
-    """Return the options that the rules tell, with the configured values if these lead to the same rules.
-
-    The rules have only the CIDRs of families with Services, and the addresses that the node had at that time.
-    """
-    options = dict(rules)
-    cidrs = (rules.get("detect_local") or {}).get("cidrs")
-    configured = configuration.get("detect_local")
-    if cidrs and configured and _contains(configured["cidrs"], cidrs, equal=True):
-        options["detect_local"] = configured
-    elif cidrs and _contains(pod_cidrs, cidrs, equal=True):
-        options["detect_local"] = _NODE_CIDR
-    addresses, networks = rules.get("nodeport_addresses"), configuration.get("nodeport_addresses")
-    if addresses and networks is not None and _selects(
-            networks, [text for text in addresses if text not in former], implied):
-        options["nodeport_addresses"] = networks
-    return options
-
-
-def _selects(networks: Sequence[str], addresses: Sequence[str], implied: Sequence[str]) -> bool:
-    """Return whether the configured networks of node ports can lead to rules for these addresses."""
-    if not networks:
-        return bool(implied) and all(text == PRIMARY or text.partition("/")[0] in implied for text in addresses)
-    # The rules do not tell which addresses are the primary ones.
-    selected = [text for text in addresses if PRIMARY not in networks or text in LOCALHOST_CIDRS.values()]
-    return PRIMARY not in selected and _contains([text for text in networks if text != PRIMARY], selected)
-
-
-def _contains(networks: Sequence[Any], cidrs: Sequence[str], equal: bool = False) -> bool:
-    """Return whether each of the CIDRs is in one of the networks, or is one of them if ``equal``."""
-    try:
-        parsed = [parse_network(network) for network in networks if network]
-    except (ValueError, TypeError, AttributeError):
-        return False
-    inner = [(parse_network(cidr).text, parse_address(cidr.partition("/")[0])) for cidr in cidrs]
-    return all(any(text == network.text or (not equal and network.contains(address)) for network in parsed)
-               for text, address in inner)

@@ -3,46 +3,39 @@
 # SPDX-License-Identifier: GPL-3.0-or-later
 """Finds the values of the kube-proxy options that the user did not set.
 
-The sources are, in this order: the running kube-proxy; if none answers, the last-applied configuration; the rules on
-the node; the cluster file. A source is read only if the sources before it leave an option open.
+This file reads the sources: the running kube-proxy, earlier runs, the rules on the node, and the cluster file.
+``decide.py`` weighs them.
 """
 
 from __future__ import annotations
 
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import replace
 from typing import Any
 
 from ...cluster.input import cluster_objects, node_name_of
 from ...cluster.own_node import find_own_node
-from ...finding import WARNING, Code, Message
+from ...finding import WARNING, Code
 from ...netfilter.kernel.programs import PROXY_PROGRAMS
-from ...node_state.state import NodeState
 from ...option_table import AUTO
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection, EarlierRuns
+from ...reconcile.origin import Origin
 from ..arguments import FEATURE_GATES, ProxyParams
-from ..mode import WritableMode
+from ..mode import WritableMode, runs_beside_proxy
 from ..modes import DEFAULT_MODE, WRITABLE_MODES, mode_named, mode_of_rules
-from ..options import IPTABLES, MODES, PRIMARY, former_addresses
+from ..options import MODES, PRIMARY
 from ..versions import PROXY_VERSIONS
-from .cluster import NODE_OBJECT, PROXY_CONFIG, add_cluster, configured_mode, node_addresses
-from .gates import with_gates
+from .cluster import ClusterClues, configured_mode, node_addresses, read_clues
+from .decide import Clues, Evidence
+from .evidence import evidence_in, read_evidence
+from .gates import has_applied_cluster, with_gates
 from .localhost import detect_gate
 from .newer import with_newer_version
-from .running import ask_proxy
-from .sources import (
-    DEFAULTS,
-    LAST_APPLIED,
-    LAYOUT,
-    RULES,
-    RUNNING,
-    Source,
-    combine,
-    layout_of,
-    open_options,
-    source_with_version,
-)
+from .node_ports import NODE_PORTS
+from .past_runs import Known, PastRun, past_runs
+from .running import RunningProxy, ask_proxy
+from .sources import DEFAULTS, LAYOUT, Source, decide_layout, layout_of, open_options, source_with_version
 
 PROXY_SILENT = Code("proxy-silent", WARNING, "kube-proxy does not answer on its metrics address",
                     "Check whether kube-proxy hangs")
@@ -58,18 +51,19 @@ def detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         params = replace(params, node_name=own.name)
     found = _detect(params, context, earlier, own.objects)
     if params.has_desired_state and not found.not_compared:
-        knows_version = params.layout != AUTO or (found.detected or {})[LAYOUT]["source"] == NODE_OBJECT
+        knows_version = params.layout != AUTO or (found.detected or {})[LAYOUT]["source"] is Origin.NODE_OBJECT
         found = with_gates(found, context, earlier)
         inherited = found.params.with_kept(earlier.params)
         gate = detect_gate(inherited, context.node, found.objects or (), knows_version)
         found = replace(found, params=replace(inherited, localhost_gate=gate))
     explicit = [name for name in (LAYOUT, *DEFAULTS) if name not in open_options(params)]
+    origins = dict(found.params.origins or {})
     if FEATURE_GATES not in params.unset:
         explicit.append(FEATURE_GATES)
-    return replace(
-        found, table=mode_named(found.params.mode).table, explicit=explicit, is_node=own.is_node,
-        warnings=[*warnings, *found.warnings],
-        adopted=[name for name, one in (found.detected or {}).items() if one["source"] == RUNNING])
+    elif origins:
+        origins[FEATURE_GATES] = found.params.feature_gates
+    return replace(found, table=mode_named(found.params.mode).table, explicit=explicit, is_node=own.is_node,
+                   warnings=[*warnings, *found.warnings], origins=origins)
 
 
 def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
@@ -79,125 +73,185 @@ def _detect(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
         return Detection(params)
     if params.state == "gathered":
         return Detection(replace(params, mode=mode_of_rules(node).name) if params.mode == AUTO else params)
-    names = open_options(params)
     if params.saves:
-        return _detect_saved(params, names, context, objects)
-    if not names and params.mode != AUTO:
-        return Detection(params, {}, objects=objects)
-    warnings: list[str] = []
-    processes, running = node.programs(PROXY_PROGRAMS), ask_proxy(node)
+        return _detect_saved(params, context, objects)
+    past = past_runs(earlier)
+    if not open_options(params) and params.mode != AUTO:
+        return _decide(params, Clues(past=past, mode=params.mode), [], objects, [])
+    running = ask_proxy(node)
     if running and not params.takeover and running.mode not in ("", *_accepted_modes(params)):
         return Detection(params, {}, not_compared=_other_mode(running.mode, mode_named(params.mode).name))
-    sources = _last_applied(earlier.params) if running is None else [
-        source_with_version(RUNNING, {**running.options, "mode": running.mode}, running.version, warnings)]
-    silent = []
-    if processes and names and not sources:
-        silent.append(PROXY_SILENT.message(
+    detection = _detect_on_node(params, context, earlier, past, objects)
+    if runs_beside_proxy(params, node):
+        # Such a run only compares.
+        detection = replace(detection, unknown="")
+    if (processes := node.programs(PROXY_PROGRAMS)) and open_options(params) and not (running or earlier.params):
+        detection = replace(detection, warnings=[PROXY_SILENT.message(
             f"{processes[0].name} is running on this node, but does not answer on its metrics address. Its options are "
-            "detected from the rules on the node and from the cluster file"))
-    is_complete = _is_complete(names, sources)
-    if not is_complete:
-        objects = cluster_objects(params, objects, warnings)
-    if processes and not sources and mode_of_rules(node).table:
-        # This node may have another mode than the ConfigMap. In iptables mode, kube-proxy deletes the table.
-        sources.append(Source(RULES, {"mode": mode_of_rules(node).name}))
-    mode, origin = _find_mode(params, sources, objects or (), node)
-    if not is_complete:
-        found = Source(RULES, *mode.read_options(context)) if params.state == "present" else Source(RULES, {})
-        if not processes:
-            # These rules may be our own.
-            found = found.without(earlier.explicit)
-        former = _former_addresses(params, sources, found, node)
-        sources += _rules_and_cluster(replace(params, mode=mode.name), found, objects, warnings, former)
-    detection = _combine(replace(params, mode=mode.name), names, sources, objects, [*silent, *warnings])
-    detection = with_newer_version(detection, sources, node, is_managed=bool(earlier.params))
-    if params.mode == AUTO and mode is not DEFAULT_MODE:
-        detected = {"mode": {"value": mode.name, "source": origin}, **(detection.detected or {})}
-        return replace(detection, detected=detected)
+            "detected from the rules on the node and from the cluster file"), *detection.warnings])
     return detection
+
+
+def _detect_on_node(params: ProxyParams, context: RunContext, earlier: EarlierRuns, past: Sequence[PastRun],
+                    objects: Sequence[Any] | None) -> Detection[ProxyParams]:
+    """Read the sources that can matter, and decide."""
+    node, running, warnings = context.node, ask_proxy(context.node), list[str]()
+    versions = [source_with_version(Origin.RUNNING, running.version, warnings)] if running else []
+    is_told = not open_options(params) or bool(running and (versions[0].versions or params.layout != AUTO))
+    is_repeated = not running and _repeats_last_applied(params, earlier, past)
+    if not is_told and not is_repeated:
+        objects = cluster_objects(params, objects, warnings)
+    reads_rules = params.state == "present" and not is_told and not (is_repeated and earlier.has_applied_tables)
+    clues, origin = _clues_on_node(params, context, past, objects or (), reads_rules)
+    if is_repeated and _is_settled(params, clues):
+        clues = replace(clues, cluster=ClusterClues(primary=past[-1].primary))
+    elif not is_told:
+        objects = cluster_objects(params, objects, warnings)
+        clues = replace(clues, cluster=read_clues(objects or (), node_name_of(params.node_name), warnings))
+    versions += _version_sources(clues)
+    detection = _decide(replace(params, mode=clues.mode), clues, versions, objects, warnings)
+    return _with_mode(with_newer_version(detection, versions, node, is_managed=bool(earlier.params)), origin)
+
+
+def _clues_on_node(params: ProxyParams, context: RunContext, past: Sequence[PastRun], objects: Sequence[Any],
+                   reads_rules: bool) -> tuple[Clues, Origin | None]:
+    """Return the clues without those of the cluster, and the source of their mode."""
+    running = ask_proxy(context.node)
+    mode, origin = _find_mode(params, context, running, past, objects)
+    evidence = read_evidence(mode, context) if reads_rules else Evidence()
+    if reads_rules and origin is Origin.RULES and evidence == Evidence() and past:
+        # The rules were flushed.
+        mode, origin = mode_named(past[0].mode), past[0].place
+    return Clues(evidence, ClusterClues(), past, context.families(), _own_addresses(params, context), mode.name,
+                 running.options if running else {}, bool(context.node.programs(PROXY_PROGRAMS))), origin
+
+
+def _with_mode(detection: Detection[ProxyParams], origin: Origin | None) -> Detection[ProxyParams]:
+    mode = detection.params.mode
+    if origin is None or mode == DEFAULT_MODE.name:
+        return detection
+    return replace(detection, detected={"mode": {"value": mode, "source": origin}, **(detection.detected or {})})
+
+
+def _own_addresses(params: ProxyParams, context: RunContext) -> Sequence[str]:
+    """Return the addresses of the node; none if the task lists others, which may include any."""
+    return context.node.addresses() if params.node_addresses is None else ()
+
+
+def _repeats_last_applied(params: ProxyParams, earlier: EarlierRuns, past: Sequence[PastRun]) -> bool:
+    """Return whether the cluster file has nothing new. A repeated run must not need to read it."""
+    if not earlier.params or earlier.params.get("node_name") != params.node_name:
+        return False
+    if (params.cluster or earlier.params.get("cluster")) and not has_applied_cluster(params, earlier):
+        return False
+    applied = past[-1]
+    if not applied.has_read_cluster or params.mode not in (AUTO, applied.mode):
+        return False
+    given = {name: getattr(params, name) for name in (LAYOUT, *DEFAULTS) if name not in open_options(params)}
+    return given == applied.given and all(run._replace(place=applied.place) == applied for run in past)
+
+
+def _is_settled(params: ProxyParams, clues: Clues) -> bool:
+    """Return whether the earlier runs explain the rules, and leave no doubt."""
+    decisions = {name: clues.decide(name) for name in open_options(params) if name != LAYOUT}
+    return all(clues.author(name) and not decision.warning and not decision.unknown
+               for name, decision in decisions.items())
 
 
 def _accepted_modes(params: ProxyParams) -> Collection[str]:
     return WRITABLE_MODES if params.mode == AUTO else (params.mode,)
 
 
-def _find_mode(params: ProxyParams, sources: Sequence[Source], objects: Sequence[Any],
-               node: NodeState) -> tuple[WritableMode[Any], str]:
-    """Return the mode, and the source that tells it."""
+def _find_mode(params: ProxyParams, context: RunContext, running: RunningProxy | None, past: Sequence[PastRun],
+               objects: Sequence[Any]) -> tuple[WritableMode[Any], Origin | None]:
+    """Return the mode, and the source that tells it; None if the task does."""
     if params.mode != AUTO:
-        return WRITABLE_MODES[params.mode], ""
-    configuration = Source(PROXY_CONFIG, {"mode": configured_mode(objects)})
-    for source in (*sources, configuration):
-        if source.options.get("mode") in MODES:
-            return WRITABLE_MODES[source.options["mode"]], source.name
-    return mode_of_rules(node), RULES
+        return WRITABLE_MODES[params.mode], None
+    of_rules = mode_of_rules(context.node)
+    told: dict[Origin, str] = {Origin.RUNNING: running.mode} if running else {
+        run.place: run.mode for run in past if run.place is Origin.LAST_APPLIED}
+    if not told and of_rules.table and context.node.programs(PROXY_PROGRAMS):
+        # This node may have another mode than the ConfigMap. In iptables mode, kube-proxy deletes the table.
+        told[Origin.RULES] = of_rules.name
+    told[Origin.PROXY_CONFIG] = configured_mode(objects)
+    return next(((WRITABLE_MODES[name], origin) for origin, name in told.items() if name in MODES),
+                (of_rules, Origin.RULES))
 
 
-def _detect_saved(params: ProxyParams, names: Sequence[str], context: RunContext,
-                  objects: Sequence[Any] | None) -> Detection[ProxyParams]:
+def _version_sources(clues: Clues) -> list[Source]:
+    """Return what tells the version besides a running kube-proxy, the most important source first."""
+    rules, of_node = Source(Origin.RULES, clues.evidence.versions), clues.cluster.version
+    if clues.running:
+        return [rules, of_node]
+    for run in reversed(clues.past):
+        if LAYOUT not in run.given and LAYOUT not in run.options:
+            continue
+        layout = run.written(LAYOUT)
+        is_replaced = LAYOUT in run.given or (run.is_guess(LAYOUT) and bool(of_node.versions))
+        if not is_replaced and run.place is Origin.LAST_APPLIED and layout in PROXY_VERSIONS:
+            return [Source(run.place, [layout])]
+        if is_replaced and not clues.has_proxy and (layout in rules.versions or not rules.versions):
+            # These rules are our own.
+            return [of_node]
+    return [rules, of_node]
+
+
+def _detect_saved(params: ProxyParams, context: RunContext, objects: Sequence[Any] | None) -> Detection[ProxyParams]:
     """Detect options from saved rules. Also set those that describe the node, because this machine is another one."""
     warnings: list[str] = []
-    objects = cluster_objects(params, objects, warnings)
-    name = params.mode
-    if name == AUTO:
-        mode = mode_of_rules(context.node)
-        name = mode.name if mode.table else configured_mode(objects or ()) or mode.name
+    objects, node_name = cluster_objects(params, objects, warnings), node_name_of(params.node_name)
+    name = params.mode if params.mode != AUTO else _saved_mode(context, objects or ())
     mode = mode_named(name)
-    advice = mode.advice_if_unsaved(context.node, node_name_of(params.node_name)) if params.mode == AUTO else ""
+    advice = mode.advice_if_unsaved(context.node, node_name) if params.mode == AUTO else ""
     if advice or name not in WRITABLE_MODES:
         reason = f"kube-proxy runs in {name} mode on this node, so there are no iptables rules to compare"
         return Detection(params, {}, not_compared=f"{reason}. {advice}" if advice else reason)
-    found = Source(RULES, *mode.read_options(context))
+    evidence = evidence_in(mode, context)
     params = replace(params, mode=name)
     if params.node_addresses is None:
         # A Node object may lack addresses. kube-proxy accepts node ports only on addresses that the node has.
-        accepting = [one for one in found.options.get("nodeport_addresses", ())
-                     if one != PRIMARY and not one.endswith("/0")]
-        params = replace(params, node_addresses=[*node_addresses(objects or (), node_name_of(params.node_name)),
+        accepting = evidence.node_ports.addresses if evidence.node_ports else ()
+        params = replace(params, node_addresses=[*node_addresses(objects or (), node_name),
                                                  *(address.partition("/")[0] for address in accepting)])
     if params.tcp_be_liberal is None:
         params = replace(params, tcp_be_liberal=mode.shows_tcp_be_liberal(context))
-    sources = _rules_and_cluster(params, found, objects, warnings)
-    return with_newer_version(_combine(params, names, sources, objects, warnings), sources, context.node)
+    clues = Clues(evidence, read_clues(objects or (), node_name, warnings), mode=name)
+    versions = _version_sources(clues)
+    return with_newer_version(_decide(params, clues, versions, objects, warnings), versions, context.node)
 
 
-def _former_addresses(params: ProxyParams, sources: Sequence[Source], rules: Source, node: NodeState) -> list[str]:
-    """Return the former addresses of the node from which ``nodeport_addresses`` would be detected."""
-    name = "nodeport_addresses"
-    if name not in params.unset or _is_complete([name], sources) or params.node_addresses is not None:
-        return []
-    return former_addresses(rules.options.get(name, ()), node.addresses())
+def _saved_mode(context: RunContext, objects: Sequence[Any]) -> str:
+    mode = mode_of_rules(context.node)
+    return mode.name if mode.table else configured_mode(objects) or mode.name
 
 
-def _rules_and_cluster(params: ProxyParams, found: Source, objects: Sequence[Any] | None,
-                       warnings: list[str], former: Sequence[str] = ()) -> list[Source]:
-    name = node_name_of(params.node_name)
-    implied = node_addresses(objects or (), name) if mode_named(params.mode).table else []
-    rules, *of_cluster = add_cluster([found], objects or (), name, warnings, implied, former)
-    if kept := [cidr.partition("/")[0] for cidr in former if cidr in rules.options["nodeport_addresses"]]:
-        warnings.append(f"nodeport_addresses: the rules accept node ports on {', '.join(kept)}, which this node no "
-                        "longer has. To open node ports on a new address, set nodeport_addresses")
-    return [rules, *of_cluster]
-
-
-def _combine(params: ProxyParams, names: Sequence[str], sources: Sequence[Source], objects: Sequence[Any] | None,
-             warnings: Sequence[Message]) -> Detection[ProxyParams]:
-    detected, conflicts = combine(names, sources, mode_named(params.mode).differs_by_patch)
-    values = {name: one["value"] for name, one in detected.items()}
-    return Detection(params.with_detected(values), detected, [*warnings, *conflicts], objects=objects)
-
-
-def _is_complete(names: Sequence[str], sources: Sequence[Source]) -> bool:
-    """Return whether the sources tell all options, so that no other source is needed."""
-    return all(any(len(source.versions) == 1 if name == LAYOUT else name in source.options for source in sources)
-               for name in names)
-
-
-def _last_applied(params: Mapping[str, Any]) -> list[Source]:
-    if not params:
-        return []
-    options = {"mode": params.get("mode", IPTABLES), **{name: params[name] for name in DEFAULTS if name in params}}
-    return [Source(LAST_APPLIED, options, [one for one in PROXY_VERSIONS if one == params.get(LAYOUT)])]
+def _decide(params: ProxyParams, clues: Clues, versions: Sequence[Source], objects: Sequence[Any] | None,
+            warnings: list[str]) -> Detection[ProxyParams]:
+    """Return the detection with a value for each option, and with what the node keeps about their origins."""
+    names, options, unknown = open_options(params), dict[str, Known](), ""
+    sources: dict[str, Origin] = {}
+    if LAYOUT in names:
+        layout, sources[LAYOUT] = decide_layout(versions, warnings, mode_named(params.mode).differs_by_patch)
+        options[LAYOUT] = clues.known_layout(layout, sources[LAYOUT])
+    for name in DEFAULTS:
+        if name not in names:
+            # The node keeps what it has without the task's value. From now on, the rules do not show that.
+            options[name] = replace(clues, evidence=Evidence()).decide(name).known
+            continue
+        decision = clues.decide(name)
+        options[name], sources[name] = decision.known, decision.source
+        warnings += filter(None, [decision.warning, decision.unknown])
+        unknown = unknown or decision.unknown
+    given = {name: getattr(params, name) for name in (LAYOUT, *DEFAULTS) if name not in names}
+    run = PastRun(params.mode, options, given, has_read_cluster=True)
+    # A run beside kube-proxy does not read the Node object, and the next run must store the same.
+    if options[NODE_PORTS].origin is not Origin.RUNNING and PRIMARY in (
+            run.written(NODE_PORTS) or mode_named(params.mode).default_nodeport_addresses):
+        run = run._replace(primary=clues.cluster.primary)
+    origins = run.to_json()
+    return Detection(replace(params.with_detected({name: options[name].value for name in names}), origins=origins),
+                     {name: {"value": options[name].value, "source": sources[name]} for name in names}, warnings,
+                     objects=objects, unknown=unknown)
 
 
 def _other_mode(mode: str, wanted: str) -> str:

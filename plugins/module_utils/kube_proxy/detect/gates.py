@@ -4,8 +4,7 @@
 """Finds the value of the option ``feature_gates``, once the version is known.
 
 A running kube-proxy tells all gates. Without one, a gate has the value of the ConfigMap, else that of the last-applied
-configuration. Unlike for other options, the ConfigMap comes first: a gate that an administrator switches off there must
-reach nodes whose rules the collection has written. The rules tell no gate: a rule that was lost would look the same.
+configuration, and without either, that of the last run. The rules tell no gate: a lost rule would look the same.
 """
 
 from __future__ import annotations
@@ -19,12 +18,12 @@ from ...cluster.input import cluster_objects
 from ...messages import short_repr
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection, EarlierRuns
+from ...reconcile.origin import Origin
 from ..arguments import FEATURE_GATES, ProxyParams
 from ..gates import GATE_NAMES, GATES, LOCALHOST_GATE, gate_value, is_on_by_default
 from ..versions import PROXY_VERSIONS, ProxyVersion
-from .cluster import PROXY_CONFIG, configured_gates
+from .cluster import configured_gates
 from .running import ask_proxy
-from .sources import LAST_APPLIED, RUNNING, Source
 
 _SWITCHES = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 
@@ -38,19 +37,21 @@ def with_gates(detection: Detection[ProxyParams], context: RunContext, earlier: 
         return replace(detection, params=replace(params, feature_gates=given),
                        warnings=[*detection.warnings, *_locked(given, version)])
     running = ask_proxy(context.node)
-    sources = []
+    sources: dict[Origin, Mapping[str, bool]] = {}
     if running:
-        sources.append(Source(RUNNING, running.gates))
+        sources[Origin.RUNNING] = running.gates
     else:
         inherited = None if params.saves else earlier.params.get(FEATURE_GATES)
         # A repeated run must not need to read the cluster.
-        if inherited is None or not _has_applied_cluster(params, earlier):
+        if inherited is None or not has_applied_cluster(params, earlier):
             objects = cluster_objects(params, objects, warnings)
         configured = configured_gates(objects or ())
         if configured is not None:
-            sources.append(Source(PROXY_CONFIG, configured))
+            sources[Origin.PROXY_CONFIG] = configured
+        elif inherited is None and FEATURE_GATES in earlier.origins:
+            sources[Origin.EARLIER_RUN] = _checked(earlier.origins[FEATURE_GATES])
         if inherited is not None:
-            sources.append(Source(LAST_APPLIED, _checked(inherited)))
+            sources[Origin.LAST_APPLIED] = _checked(inherited)
     changed = list(_changed_gates(sources, version))
     gates = {name: value for name, value, _origin in changed}
     detected = detection.detected
@@ -61,15 +62,16 @@ def with_gates(detection: Detection[ProxyParams], context: RunContext, earlier: 
                    warnings=[*detection.warnings, *warnings])
 
 
-def _changed_gates(sources: list[Source], version: ProxyVersion) -> Iterator[tuple[str, bool, str]]:
+def _changed_gates(sources: Mapping[Origin, Mapping[str, bool]],
+                   version: ProxyVersion) -> Iterator[tuple[str, bool, Origin]]:
     """Yield name, value and source of each gate that differs from its default. The first source that sets it wins."""
     for name in sorted(GATES.keys() - {LOCALHOST_GATE}):
-        for source in sources:
-            value = gate_value(name, source.options, version)
+        for origin, gates in sources.items():
+            value = gate_value(name, gates, version)
             if value is None:
                 continue
             if value != is_on_by_default(name, version):
-                yield name, value, source.name
+                yield name, value, origin
             break
 
 
@@ -92,7 +94,7 @@ def _locked(gates: Mapping[str, bool], version: ProxyVersion) -> list[str]:
             for name in GATES if gates.get(name) is False and gate_value(name, gates, version) is None]
 
 
-def _has_applied_cluster(params: ProxyParams, earlier: EarlierRuns) -> bool:
+def has_applied_cluster(params: ProxyParams, earlier: EarlierRuns) -> bool:
     """Return whether the last-applied configuration has the same cluster file. Its copy is named by its checksum."""
     applied = os.path.basename(str(earlier.params.get("cluster")))
     return bool(params.cluster_sha256) and applied.partition(".")[0] == params.cluster_sha256

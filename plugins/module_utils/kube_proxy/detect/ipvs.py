@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -15,17 +15,20 @@ from ...node_state.state import NodeState
 from ...option_table import AUTO
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection, EarlierRuns
+from ...reconcile.origin import Origin
 from ..arguments import ProxyParams
 from ..ipvs.names import IPVS_INTERFACE, IPVS_SIGN
 from ..ipvs.read_options import node_port_addresses, options_from_ipvs_rules, options_from_servers
 from ..nftables.names import TABLE
 from ..options import IPVS
 from ..versions import PROXY_VERSIONS
-from .cluster import add_cluster, configured_mode, node_addresses
+from .cluster import configured_mode, node_addresses, read_clues
+from .decide import Clues, Evidence
 from .gates import with_gates
 from .newer import with_newer_version
+from .node_ports import NODE_PORTS, NodePorts
 from .running import ask_proxy
-from .sources import RULES, RUNNING, Source, combine, layout_of, open_options, source_with_version
+from .sources import LAYOUT, Source, decide_layout, layout_of, open_options, source_with_version
 
 _IPVS_DEFAULTS: dict[str, Any] = {"scheduler": ProxyParams.scheduler, "strict_arp": False, "exclude_cidrs": []}
 #: The first minor version that was compared with the real kube-proxy.
@@ -51,11 +54,9 @@ def detect_ipvs(params: ProxyParams, context: RunContext, earlier: EarlierRuns,
     accepting = node_port_addresses(servers or {}, known_objects)
     if params.node_addresses is None:
         params = replace(params, node_addresses=_own_addresses(node, known_objects, node_name, accepting))
-    sources = _sources(context, known_objects, node_name, accepting, warnings)
-    detected, conflicts = combine(open_options(params), sources)
-    detected.update(_ipvs_options(sources))
+    detected, sources = _detected(params, context, known_objects, accepting, warnings)
     params = params.with_detected({name: setting["value"] for name, setting in detected.items()})
-    detection = Detection(params, detected, [*warnings, *conflicts], objects=objects)
+    detection = Detection(params, detected, warnings, objects=objects)
     if (version := PROXY_VERSIONS[params.layout].minor) < _FIRST:
         detection = replace(detection, not_compared=(
             f"kube-proxy {version} runs in ipvs mode on this node. That is supported since {_FIRST}"))
@@ -81,25 +82,45 @@ def _looks_like_ipvs(saves: Sequence[str], objects: Sequence[Any]) -> bool:
     return configured_mode(objects) == IPVS or any("\n:KUBE-IPVS-FILTER " in text for text in saves)
 
 
-def _sources(context: RunContext, objects: Sequence[Any], node_name: str, accepting: Sequence[str],
-             warnings: list[str]) -> list[Source]:
-    """Return the running kube-proxy, or else the rules and the cluster. ``accepting``: addresses of node ports."""
-    if running := ask_proxy(context.node):
-        source = source_with_version(RUNNING, running.options, running.version, warnings)
-        # The Node object is the last source of the cluster.
-        return [source] if source.versions else [source, add_cluster([], objects, node_name, warnings)[-1]]
+def _detected(params: ProxyParams, context: RunContext, objects: Sequence[Any], accepting: Sequence[str],
+              warnings: list[str]) -> tuple[dict[str, dict[str, Any]], list[Source]]:
+    """Return value and source of each option, and what tells the version."""
+    cluster, running = read_clues(objects, node_name_of(params.node_name), warnings), ask_proxy(context.node)
+    versions = [cluster.version]
+    if running:
+        source = source_with_version(Origin.RUNNING, running.version, warnings)
+        versions = [source] if source.versions else versions
+        clues, of_ipvs = Clues(running=running.options), _ipvs_options({Origin.RUNNING: running.options})
+    else:
+        shown = _shown(context, objects, accepting)
+        ports = NodePorts.of_value(shown[NODE_PORTS]) if NODE_PORTS in shown else None
+        clues = Clues(Evidence(shown, node_ports=ports), cluster)
+        of_ipvs = _ipvs_options({Origin.RULES: shown, Origin.PROXY_CONFIG: cluster.options})
+    detected = {}
+    for name in open_options(params):
+        if name == LAYOUT:
+            value, origin = decide_layout(versions, warnings)
+        else:
+            (value, _first_origin), origin, warning, _unknown = clues.decide(name)
+            warnings += filter(None, [warning])
+        detected[name] = {"value": value, "source": origin}
+    return {**detected, **of_ipvs}, versions
+
+
+def _shown(context: RunContext, objects: Sequence[Any], accepting: Sequence[str]) -> dict[str, Any]:
+    """Return the options that rules and virtual servers show. ``accepting``: the addresses of node ports."""
     options = options_from_ipvs_rules({rules.tool.family: rules.dump.text for rules in context.rules_to_remove()})
     if configured_mode(objects) != IPVS:
         options.update(options_from_servers(context.node.virtual_servers() or {}, accepting))
-    return add_cluster([Source(RULES, options)], objects, node_name, warnings)
+    return options
 
 
-def _ipvs_options(sources: Sequence[Source]) -> dict[str, dict[str, Any]]:
-    """Return value and source of the mode, and of the options that only this mode has."""
-    detected = {"mode": {"value": IPVS, "source": sources[0].name}}
+def _ipvs_options(told: Mapping[Origin, Mapping[str, Any]]) -> dict[str, dict[str, Any]]:
+    """Return value and source of the mode, and of the options that only this mode has. The first source wins."""
+    detected = {"mode": {"value": IPVS, "source": next(iter(told))}}
     for name, default in _IPVS_DEFAULTS.items():
-        source = next((source for source in sources if name in source.options), Source("default", {name: default}))
-        detected[name] = {"value": source.options[name], "source": source.name}
+        detected[name] = next(({"value": options[name], "source": origin} for origin, options in told.items()
+                               if name in options), {"value": default, "source": Origin.DEFAULT})
     return detected
 
 

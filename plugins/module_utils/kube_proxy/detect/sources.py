@@ -1,16 +1,17 @@
 # Copyright (c) 2026 the metal.nodenet authors
 # GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
 # SPDX-License-Identifier: GPL-3.0-or-later
-"""Combines what several sources tell about kube-proxy's options and version."""
+"""Combines what several sources tell about kube-proxy's version."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Collection, Mapping, Sequence
-from typing import Any, NamedTuple
+from collections.abc import Sequence
+from typing import NamedTuple
 
 from ...messages import short_repr
 from ...option_table import AUTO
+from ...reconcile.origin import Origin
 from ..arguments import FEATURE_GATES, ProxyParams
 from ..versions import PROXY_VERSIONS
 
@@ -18,30 +19,19 @@ LAYOUT = "layout"
 #: The other detected options, with their defaults. ``gates.py`` finds the feature gates.
 DEFAULTS = {name: entry.default for name, entry in ProxyParams.table().items()
             if entry.is_detected and name != FEATURE_GATES}
-#: The names of the sources on the node.
-RUNNING, LAST_APPLIED, RULES = "running kube-proxy", "last-applied configuration", "rules on the node"
-_DEFAULT = "default"
 _MINORS = [name for name, version in PROXY_VERSIONS.items() if not version.patches]
 NEWEST_MINOR = int(_MINORS[-1].partition(".")[2])
 _version = re.compile(r"v?1\.(\d{1,3})(?!\d)(?:\.(\d{1,9}))?").match
 
 
 class Source(NamedTuple):
-    """Something that tells options of kube-proxy."""
+    """Something that tells the version of kube-proxy."""
 
-    #: Shown in the module's result.
-    name: str
-    #: The module options that it tells.
-    options: Mapping[str, Any]
+    name: Origin
     #: The versions that agree with it, the oldest first. Empty if it does not tell the version.
     versions: Sequence[str] = ()
     #: The minor version that it names, such as 39 for 1.39, also if it is not supported. 0 if it names none.
     minor: int = 0
-
-    def without(self, names: Collection[str]) -> Source:
-        """Return a source that tells nothing about these options."""
-        return Source(self.name, {name: value for name, value in self.options.items() if name not in names},
-                      () if LAYOUT in names else self.versions)
 
 
 def open_options(params: ProxyParams) -> list[str]:
@@ -49,45 +39,27 @@ def open_options(params: ProxyParams) -> list[str]:
     return [name for name in (LAYOUT, *DEFAULTS) if name in params.unset or (name == LAYOUT and params.layout == AUTO)]
 
 
-def combine(names: Collection[str], sources: Sequence[Source],
-            by_patch: bool = False) -> tuple[dict[str, dict[str, Any]], list[str]]:
-    """Return value and source of each of the options ``names``, and warnings about sources that contradict each other.
+def decide_layout(sources: Sequence[Source], warnings: list[str], by_patch: bool = False) -> tuple[str, Origin]:
+    """Return the newest version that agrees with the sources, and the source that decides.
 
-    The first source that tells an option wins. ``by_patch``: patch releases can have other rules.
+    ``by_patch``: patch releases can have other rules.
     """
-    detected: dict[str, dict[str, Any]] = {}
-    warnings: list[str] = []
-    if LAYOUT in names:
-        versions, origin = possible_versions(sources, warnings)
-        version = _patch_level(versions[-1], sources) if by_patch else versions[-1]
-        detected[LAYOUT] = {"value": version, "source": origin}
-    for name, default in DEFAULTS.items():
-        if name not in names:
-            continue
-        value, origin = default, ""
-        for source in sources:
-            if name not in source.options:
-                continue
-            if not origin:
-                value, origin = source.options[name], source.name
-            elif source.options[name] != value:
-                warnings.append(_conflict(name, value, origin, source.options[name], source.name))
-        detected[name] = {"value": value, "source": origin or _DEFAULT}
-    return detected, warnings
+    versions, origin = possible_versions(sources, warnings)
+    return _patch_level(versions[-1], sources) if by_patch else versions[-1], origin
 
 
-def possible_versions(sources: Sequence[Source], warnings: list[str]) -> tuple[list[str], str]:
+def possible_versions(sources: Sequence[Source], warnings: list[str]) -> tuple[list[str], Origin]:
     """Return the minor versions that agree with the sources, and the name of the source that decides.
 
     A source that contradicts those before it is ignored, with a warning.
     """
-    versions, origin = list(_MINORS), _DEFAULT
+    versions, origin = list(_MINORS), Origin.DEFAULT
     for source in sources:
         minors = {PROXY_VERSIONS[name].minor for name in source.versions}
         common = [version for version in versions if version in minors]
         if source.versions and not common:
-            warnings.append(_conflict(LAYOUT, versions[-1], origin, PROXY_VERSIONS[source.versions[-1]].minor,
-                                      source.name))
+            warnings.append(conflict(LAYOUT, versions[-1], origin, PROXY_VERSIONS[source.versions[-1]].minor,
+                                     source.name))
         elif source.versions and len(common) < len(versions):
             versions, origin = common, source.name
     return versions, origin
@@ -120,11 +92,11 @@ def supported_versions(text: str, warnings: list[str]) -> list[str]:
     return [version]
 
 
-def source_with_version(name: str, options: Mapping[str, Any], version: str, warnings: list[str]) -> Source:
+def source_with_version(name: Origin, version: str, warnings: list[str]) -> Source:
     """Return a source that names a version such as ``v1.37.2``. ``newer.py`` reports one that is too new."""
     match = _version(version)
     minor = int(match[1]) if match else 0
-    return Source(name, options, supported_versions(version, [] if minor > NEWEST_MINOR else warnings), minor)
+    return Source(name, supported_versions(version, [] if minor > NEWEST_MINOR else warnings), minor)
 
 
 def layout_of(given: object) -> str:
@@ -141,6 +113,7 @@ def layout_of(given: object) -> str:
     return found[0]
 
 
-def _conflict(option: str, value: object, origin: str, other: object, other_origin: str) -> str:
+def conflict(option: str, value: object, origin: Origin, other: object, other_origin: Origin) -> str:
+    """Return the warning about two sources that contradict each other."""
     return (f"{option}: {short_repr(value)} is used ({origin}), but the {other_origin} has {short_repr(other)}. "
             f"Set {option} if that is wrong")

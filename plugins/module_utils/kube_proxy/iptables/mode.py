@@ -32,7 +32,7 @@ from .chain_names import FORWARD, SERVICES, chain_titles, port_name_in
 from .desired import absent_state, desired_state
 from .outlines import outlines
 from .ownership import has_kubelet_chains
-from .read_options import accepts_invalid_packets, options_from_rules, versions_from_rules
+from .read_options import accepts_invalid_packets, node_port_cidrs, options_from_rules, versions_from_rules
 from .stale_flows import stale_flows
 
 
@@ -60,6 +60,9 @@ class IptablesMode(WritableMode[IptablesPlan]):
         texts = _texts(context)
         return options_from_rules(texts), versions_from_rules(texts)
 
+    def read_node_ports(self, context: RunContext) -> dict[str, list[str]]:
+        return node_port_cidrs(_texts(context))
+
     def options_in(self, plan: IptablesPlan, is_desired: bool) -> dict[str, Any]:
         texts: dict[str, str] = {}
         for state in (change.state for change in plan.changes):
@@ -83,7 +86,11 @@ IPTABLES_MODE = IptablesMode()
 
 
 def _texts(context: RunContext) -> dict[str, str]:
-    return {rules.tool.family: rules.dump.text for rules in context.rules()}
+    texts: dict[str, str] = {}
+    # A run that removes rules reads both backends.
+    for rules in context.rules():
+        texts[rules.tool.family] = texts.get(rules.tool.family, "") + rules.dump.text
+    return texts
 
 
 def _desired_state(source: ModeInput, family: str, tool: Iptables | None) -> DesiredState:

@@ -11,11 +11,12 @@ from collections.abc import Iterable, Mapping
 from typing import Any
 
 from ...netfilter.model import IPV4, IPV6
-from ..options import detect_local_of
+from ..options import EVERY_ADDRESS, detect_local_of
 from ..versions import PROXY_VERSIONS, versions_with
 
 # These patterns begin with a line feed instead of ^: Python finds a literal much faster in many megabytes of text.
-_mark = re.compile(r"\n-A KUBE-MARK-MASQ -j MARK --set-xmark (0x[0-9a-f]+)/").findall
+_MARKS = (re.compile(r"\n-A KUBE-MARK-MASQ -j MARK --set-xmark (0x[0-9a-f]+)/").findall,
+          re.compile(r"\n-A KUBE-POSTROUTING (?:-m mark ! --mark|-j MARK --set-xmark) (0x[0-9a-f]+)/").findall)
 _cluster_ip_jump = re.compile(r'\n-A KUBE-SERVICES -d .* cluster IP" .*-j KUBE-SV[CL]-').search
 #: Masquerading of traffic to cluster IPs: from other sources than pods, or of all traffic.
 _masquerade = re.compile(
@@ -37,11 +38,34 @@ def options_from_rules(saves: Mapping[str, str]) -> dict[str, Any]:
     An option is missing in the result if no rule depends on it, for example in a cluster without Services.
     """
     saves = {family: text for family, text in saves.items() if ":KUBE-SERVICES " in text}
-    marks = [int(mark, 16) for text in saves.values() for mark in _mark(text)]
+    # One rule that differs from the others is drift.
+    marks = [int(mark, 16) for mark, _count in Counter(
+        mark for text in saves.values() for pattern in _MARKS for mark in pattern(text)).most_common(1)]
     options: dict[str, Any] = {}
     if marks and _is_one_bit(marks[0]):
         options["masquerade_bit"] = marks[0].bit_length() - 1
     return {**options, **_masquerading(saves.values()), **_node_ports(saves)}
+
+
+def node_port_cidrs(saves: Mapping[str, str]) -> dict[str, list[str]]:
+    """Return the CIDRs on which the rules accept node ports, for each family whose rules were not flushed."""
+    cidrs = {}
+    for family, text in saves.items():
+        jumps = _node_port_jumps(text)
+        if any(negated or not address for negated, address in jumps):
+            cidrs[family] = [EVERY_ADDRESS[family]]
+        elif jumps or _is_intact(text):
+            cidrs[family] = [address for _negated, address in jumps]
+    return cidrs
+
+
+def _is_intact(text: str) -> bool:
+    """Return whether the table nat has the rules of iptables mode that surround the jumps to the node ports."""
+    nat = text.partition("*nat\n")[2].partition("\nCOMMIT")[0]
+    if not all(part in nat for part in (":KUBE-SERVICES ", ":KUBE-NODEPORTS ", "\n-A KUBE-POSTROUTING ")):
+        return False
+    has_services = "\n-A KUBE-SERVICES " in nat or "\n-A KUBE-SVC-" not in nat
+    return has_services and " -j KUBE-NODE-PORT\n" not in nat
 
 
 def accepts_invalid_packets(saves: Mapping[str, str]) -> bool:

@@ -32,7 +32,7 @@ from .current import has_endpoint, known_addresses, service_cidrs
 from .desired import desired_for_node
 from .frontends import udp_frontends
 from .outlines import outlines
-from .read_options import options_from_tables, versions_from_tables
+from .read_options import node_port_cidrs, options_from_tables, versions_from_tables
 
 
 class NftablesMode(WritableMode["NftablesPlan"]):
@@ -59,8 +59,14 @@ class NftablesMode(WritableMode["NftablesPlan"]):
         return self.table in node.table_names()
 
     def read_options(self, context: RunContext) -> tuple[dict[str, Any], list[str]]:
-        tables = {family: table for family in context.families() if (table := context.node.table(family, self.table))}
+        tables = self._tables(context)
         return options_from_tables(tables), versions_from_tables(tables.values())
+
+    def read_node_ports(self, context: RunContext) -> dict[str, list[str]]:
+        return node_port_cidrs(self._tables(context))
+
+    def _tables(self, context: RunContext) -> dict[str, NftTable]:
+        return {family: table for family in context.families() if (table := context.node.table(family, self.table))}
 
     def options_in(self, plan: NftablesPlan, is_desired: bool) -> dict[str, Any]:
         return options_from_tables({family: table for family, change in plan.tables.items()

@@ -10,11 +10,10 @@ from collections.abc import Iterable, Mapping, Sequence
 from itertools import islice
 from typing import Any
 
-from ...netfilter.model import IPV4, IPV6
 from ...netfilter.nftables.model import NftChain, NftTable
 from ...netfilter.nftables.observers import effective_rules
 from ...netfilter.rules.addresses import BITS
-from ..options import LOCALHOST_CIDRS, PRIMARY, detect_local_of
+from ..options import EVERY_ADDRESS, LOCALHOST_CIDRS, PRIMARY, detect_local_of
 from ..versions import PROXY_VERSIONS, ProxyVersion, versions_with
 from . import names
 
@@ -26,7 +25,6 @@ _MASQUERADE = re.compile(r'^ip6? daddr (?:@cluster-ips|[0-9a-f.:]+)(?: \w+ dport
 _POD_TRAFFIC = re.compile(r'^(?:ip6? saddr (\S+)|iif(?:name)? "([^"]+)") goto .*"short-circuit pod traffic"')
 
 _NO_CHAIN = NftChain()
-_EVERYTHING = {IPV4: "0.0.0.0/0", IPV6: "::/0"}
 
 
 def options_from_tables(tables: Mapping[str, NftTable]) -> dict[str, Any]:
@@ -46,9 +44,16 @@ def options_from_tables(tables: Mapping[str, NftTable]) -> dict[str, Any]:
     return {**options, **_masquerading(tables.values())}
 
 
+def node_port_cidrs(tables: Mapping[str, NftTable]) -> dict[str, list[str]]:
+    """Return the CIDRs on which the tables accept node ports, for each family whose table tells that."""
+    return {family: _nodeport_cidrs(table, family) for family, table in tables.items()
+            if names.NODEPORT_IPS in table.sets
+            or any("fib daddr type local" in rule for rule in table.chains.get(names.SERVICES, _NO_CHAIN).rules)}
+
+
 def _nodeport_cidrs(table: NftTable, family: str) -> list[str]:
     addresses = table.sets.get(names.NODEPORT_IPS)
-    cidrs = [_EVERYTHING[family]] if addresses is None else [f"{ip}/{BITS[family]}" for ip in addresses.elements]
+    cidrs = [EVERY_ADDRESS[family]] if addresses is None else [f"{ip}/{BITS[family]}" for ip in addresses.elements]
     return [*cidrs, LOCALHOST_CIDRS[family]] if _leaves_tcp_to_listener(table) else cidrs
 
 

@@ -9,16 +9,22 @@ import json
 from typing import Any
 
 import pytest
-from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import add_cluster
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.cluster import read_clues
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.configuration import (
     options_in_configuration,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.decide import Clues, Evidence
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.node_ports import NodePorts
+from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.past_runs import past_runs
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.running import version_in_metrics
 from ansible_collections.metal.nodenet.plugins.module_utils.kube_proxy.detect.sources import (
     Source,
-    combine,
+    decide_layout,
     supported_versions,
 )
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.definition import EarlierRuns
+from ansible_collections.metal.nodenet.plugins.module_utils.reconcile.origin import Origin
+from ansible_collections.metal.nodenet.plugins.module_utils.stored.formats import LAST_APPLIED
 from support.builders import NEWEST, VERSIONS
 
 NODE = {"kind": "Node", "metadata": {"name": "n1"}, "spec": {"podCIDRs": ["10.244.1.0/24", "fd00:0:0:1::/64"]},
@@ -34,27 +40,45 @@ def cidrs(*values: str) -> dict[str, Any]:
     return {"mode": "cluster_cidr", "cidrs": list(values), "interface": None}
 
 
-def test_the_first_source_wins_and_a_contradiction_gives_a_warning() -> None:
-    sources = [Source("one", {"masquerade_bit": 20}), Source("two", {"masquerade_bit": 14, "masquerade_all": True})]
-    detected, warnings = combine(["masquerade_bit", "masquerade_all", "localhost_nodeports"], sources)
-    assert detected == {"masquerade_bit": {"value": 20, "source": "one"},
-                        "masquerade_all": {"value": True, "source": "two"},
-                        "localhost_nodeports": {"value": True, "source": "default"}}
-    assert len(warnings) == 1
-    assert all(text in warnings[0] for text in ("masquerade_bit", "20", "one", "14", "two"))
+def decide(name, rules=None, objects=(), **others):
+    """Return value, source and warning of an option."""
+    shown = (rules or {}).get("nodeport_addresses")
+    evidence = Evidence(rules or {}, node_ports=None if shown is None else NodePorts.of_value(shown))
+    decision = Clues(evidence, read_clues(objects, "n1", []), **others).decide(name)
+    return decision.known.value, decision.source, decision.warning
+
+
+def test_the_rules_win_and_a_contradiction_gives_a_warning() -> None:
+    rules, objects = {"masquerade_bit": 20}, [config_map('{"iptables": {"masqueradeAll": true}}')]
+    value, source, warning = decide("masquerade_bit", rules, objects)
+    assert (value, source) == (20, Origin.RULES)
+    assert all(text in warning for text in ("masquerade_bit", "20", "rules on the node", "14", "ConfigMap kube-proxy"))
+    assert decide("masquerade_all", rules, objects) == (True, Origin.PROXY_CONFIG, "")
+    assert decide("localhost_nodeports", rules) == (True, Origin.DEFAULT, "")
+
+
+@pytest.mark.parametrize(("stored", "explicit", "expected"), [
+    # A default, and an address from the rules.
+    ([], [], ["192.0.2.0/24"]), (["192.0.2.11/32"], [], ["192.0.2.0/24"]),
+    (["198.51.100.0/24"], [], ["198.51.100.0/24"]), (["198.51.100.0/24"], ["nodeport_addresses"], ["192.0.2.0/24"])])
+def test_a_guess_of_an_older_release_is_no_configuration(stored, explicit, expected) -> None:
+    converted = LAST_APPLIED.read({"version": 5, "module": "kube_nat_chains", "explicit": explicit, "kept": {},
+                                   "params": {"nodeport_addresses": stored}}, "applied")
+    assert decide("nodeport_addresses", objects=[config_map('{"nodePortAddresses": ["192.0.2.0/24"]}')],
+                  past=past_runs(EarlierRuns(converted["kept"])), addresses=["192.0.2.12"])[0] == expected
 
 
 @pytest.mark.parametrize(("sources", "version", "origin", "warns"), [
-    ([], NEWEST, "default", False),
-    ([VERSIONS[4:7]], VERSIONS[6], "0", False),
-    ([VERSIONS[4:7], ["1.29"]], "1.29", "1", False),
-    ([VERSIONS[4:7], ["1.37"]], VERSIONS[6], "0", True),
-    ([[], ["1.29"]], "1.29", "1", False),
+    ([], NEWEST, Origin.DEFAULT, False),
+    ([VERSIONS[4:7]], VERSIONS[6], Origin.RULES, False),
+    ([VERSIONS[4:7], ["1.29"]], "1.29", Origin.NODE_OBJECT, False),
+    ([VERSIONS[4:7], ["1.37"]], VERSIONS[6], Origin.RULES, True),
+    ([[], ["1.29"]], "1.29", Origin.NODE_OBJECT, False),
 ])
 def test_the_version_agrees_with_all_sources_if_possible(sources: list[list[str]], version: str, origin: str,
                                                          warns: bool) -> None:
-    detected, warnings = combine(["layout"], [Source(str(index), {}, one) for index, one in enumerate(sources)])
-    assert detected == {"layout": {"value": version, "source": origin}}
+    warnings: list[str] = []
+    assert decide_layout(list(map(Source, (Origin.RULES, Origin.NODE_OBJECT), sources)), warnings) == (version, origin)
     assert bool(warnings) == warns
 
 
@@ -105,17 +129,14 @@ def test_version_in_the_metrics() -> None:
 def test_the_cluster_has_the_version_and_the_configuration() -> None:
     objects = [{"kind": "Node", "metadata": {"name": "n2"}}, "not an object", NODE,
                config_map(json.dumps({"clusterCIDR": "10.244.0.0/16", "iptables": {"masqueradeBit": 9}}))]
-    detected, warnings = combine(["layout", "detect_local", "masquerade_bit"], add_cluster([], objects, "n1", []))
-    assert detected == {"layout": {"value": "1.33", "source": "Node object"},
-                        "detect_local": {"value": cidrs("10.244.0.0/16"), "source": "ConfigMap kube-proxy"},
-                        "masquerade_bit": {"value": 9, "source": "ConfigMap kube-proxy"}}
-    assert warnings == []
+    assert decide_layout([read_clues(objects, "n1", []).version], []) == ("1.33", Origin.NODE_OBJECT)
+    assert decide("detect_local", objects=objects) == (cidrs("10.244.0.0/16"), Origin.PROXY_CONFIG, "")
+    assert decide("masquerade_bit", objects=objects) == (9, Origin.PROXY_CONFIG, "")
 
 
 @pytest.mark.parametrize("text", ["clusterCIDR: 10.0.0.0/8", "{", '{"detectLocalMode": "N"}', '{"iptables": 1}', "1"])
 def test_an_unreadable_configuration_is_ignored(text: str) -> None:
-    assert combine(["masquerade_bit"], add_cluster([], [config_map(text)], "n1", []))[0] == {
-        "masquerade_bit": {"value": 14, "source": "default"}}
+    assert decide("masquerade_bit", objects=[config_map(text)]) == (14, Origin.DEFAULT, "")
 
 
 @pytest.mark.parametrize(("rules", "configuration", "expected"), [
@@ -130,6 +151,5 @@ def test_an_unreadable_configuration_is_ignored(text: str) -> None:
 def test_the_cluster_completes_what_the_rules_tell(rules: dict[str, Any], configuration: dict[str, Any],
                                                    expected: object) -> None:
     objects = [NODE, *([config_map(json.dumps(configuration))] if configuration else [])]
-    detected, warnings = combine(list(rules), add_cluster([Source("rules", rules)], objects, "n1", []))
-    assert detected == {name: {"value": expected, "source": "rules"} for name in rules}
-    assert warnings == []
+    [name] = rules
+    assert decide(name, rules, objects) == (expected, Origin.RULES, "")

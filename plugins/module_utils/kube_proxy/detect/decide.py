@@ -1,0 +1,218 @@
+# Copyright (c) 2026 the metal.nodenet authors
+# GNU General Public License v3.0+ (see LICENSE or https://www.gnu.org/licenses/gpl-3.0.txt)
+# SPDX-License-Identifier: GPL-3.0-or-later
+"""Decides the value of each option that no task sets.
+
+An option is configured, shown by the rules, or has its default. Rules that a run wrote with a default, or with a value
+of its task, show nothing. All other rules are evidence, and so is what a node has kept of them. Configuration wins if
+it fits the evidence. If the evidence shows a limit and not where it lies, the option is unknown.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Any, NamedTuple
+
+from ...netfilter.rules.addresses import family_of, parse_network
+from ...reconcile.origin import Origin
+from ..modes import mode_named
+from .cluster import ClusterClues
+from .node_ports import NODE_PORTS, NodePorts
+from .past_runs import Known, PastRun
+from .sources import DEFAULTS, LAYOUT, conflict
+
+_DETECT_LOCAL = "detect_local"
+_NODE_CIDR: dict[str, Any] = {"mode": "node_cidr", "cidrs": [], "interface": None}
+_ADVICE = (f"No source tells which networks kube-proxy had. Set {NODE_PORTS}, or add the ConfigMap "
+           "kube-system/kube-proxy to the cluster")
+
+
+class Evidence(NamedTuple):
+    """What the rules on a node show."""
+
+    #: An option on which no rule depends is missing.
+    options: Mapping[str, Any] = {}
+    #: The versions that write such rules, the oldest first; none if the rules do not tell.
+    versions: Sequence[str] = ()
+    node_ports: NodePorts | None = None
+
+
+class Decision(NamedTuple):
+    """The value of one option."""
+
+    known: Known
+    #: Where this run has read it, for the result ``detected``.
+    source: Origin
+    warning: str = ""
+    #: Why the value is only good for a comparison; empty if rules may be written with it.
+    unknown: str = ""
+
+
+@dataclass(frozen=True)
+class Clues:
+    """All that tells options on one node."""
+
+    evidence: Evidence = field(default_factory=Evidence)
+    cluster: ClusterClues = field(default_factory=ClusterClues)
+    #: The most recent one first.
+    past: Sequence[PastRun] = ()
+    #: The address families of the run, and the addresses of the node. Without addresses, none counts as a former one.
+    families: Sequence[str] = ()
+    addresses: Collection[str] = ()
+    #: The mode of the run.
+    mode: str = ""
+    #: All options, if kube-proxy runs and answers.
+    running: Mapping[str, Any] = field(default_factory=dict)
+    #: A kube-proxy runs, whether or not it answers. So the rules are its own.
+    has_proxy: bool = False
+
+    def decide(self, name: str) -> Decision:
+        """Return the value of one of the options in ``DEFAULTS``."""
+        if name in self.running:
+            return Decision(Known(self.running[name], Origin.RUNNING), Origin.RUNNING)
+        author = self.author(name)
+        known = self._shown(name) if author is None else None if author.is_guess(name) else author.options[name]
+        warning = ""
+        if name in self.cluster.options:
+            configured = self.cluster.options[name]
+            if known is None or self._takes_configuration(name, configured, known, author):
+                known = Known(configured, Origin.PROXY_CONFIG)
+            elif known.origin is not Origin.RUNNING:
+                source = self._source(name, known, author)
+                warning = conflict(name, known.value, source, configured, Origin.PROXY_CONFIG)
+        if known is None:
+            known = Known(DEFAULTS[name], Origin.DEFAULT)
+            warning = self._warning_about_reset(name, author)
+        decision = Decision(known, self._source(name, known, author), warning)
+        return self._checked(decision) if name == NODE_PORTS and known.origin is Origin.RULES else decision
+
+    def known_layout(self, layout: str, source: Origin) -> Known:
+        """Return a detected version with its origin. One that the node has only kept has that of the earlier run."""
+        if source in (Origin.LAST_APPLIED, Origin.RULES):
+            for run in reversed(self.past):
+                known: Known | None = run.options.get(LAYOUT)
+                if known and known.value == layout:
+                    return known
+        return Known(layout, source)
+
+    def author(self, name: str) -> PastRun | None:
+        """Return the earlier run whose value the node has, or has lost; None if another program wrote the rules."""
+        # A default must not hide what another run knew.
+        runs = sorted((run for run in self.past if name in run.options or name in run.given),
+                      key=lambda run: run.is_guess(name) and name not in run.given)
+        if self.has_proxy and self._shows(name):
+            runs = [run for run in runs if name not in run.given and not run.is_guess(name)]
+        for run in runs:
+            if self._is_written_by(name, run):
+                return run
+        return next((run for run in runs if self._overrules_drift(name, run)), None)
+
+    def _is_written_by(self, name: str, run: PastRun) -> bool:
+        # The Node object may have had other addresses, and the service nodenet-follow uses the present ones.
+        primaries = run.primary, [*run.primary, *self.cluster.primary]
+        return any(self._fits(name, run.written(name), primary) for primary in primaries)
+
+    def _overrules_drift(self, name: str, run: PastRun) -> bool:
+        """Return whether the last-applied configuration wins against rules that differ. It never lifts a limit."""
+        if run.place is not Origin.LAST_APPLIED or name in run.given or run.is_guess(name):
+            return False
+        if name != NODE_PORTS or self.evidence.node_ports is None:
+            return True
+        value, origin = run.options[name]
+        if self.evidence.node_ports.limited and origin is Origin.RULES:
+            return False
+        return not self.evidence.node_ports.is_lifted_by(value, [*run.primary, *self.cluster.primary])
+
+    def _takes_configuration(self, name: str, configured: Any, known: Known, author: PastRun | None) -> bool:
+        """Return whether the value of the ConfigMap replaces what the rules or an earlier run tell."""
+        # Without the addresses of the Node object, the default of nftables mode is no limit.
+        default = mode_named(self.mode).default_nodeport_addresses if self.cluster.primary else ()
+        if author is None:
+            # An empty list has another meaning in each mode.
+            values = [[], default] if name == NODE_PORTS and not configured and default else [configured]
+            return any(self._fits(name, value, self.cluster.primary) for value in values)
+        if known.origin is Origin.RUNNING:
+            # A node can have flags or a configuration of its own.
+            return False
+        if name in author.given or configured == known.value:
+            return True
+        if name != NODE_PORTS:
+            return known.origin is Origin.PROXY_CONFIG or _gives(name, configured, known.value, self.cluster.pod_cidrs)
+        if known.origin is Origin.PROXY_CONFIG:
+            # A ConfigMap that has lost the field must not open all addresses.
+            return bool(configured or default)
+        return known.origin is Origin.RULES and NodePorts.of_value(known.value, default).fits(
+            configured, self.cluster.primary, self.addresses)
+
+    def _fits(self, name: str, value: Any, primary: Sequence[str]) -> bool:
+        """Return whether the rules do not contradict a value."""
+        if name == NODE_PORTS:
+            return self.evidence.node_ports is None or self.evidence.node_ports.fits(value, primary, self.addresses)
+        shown = self.evidence.options
+        return name not in shown or _gives(name, value, shown[name], self.cluster.pod_cidrs)
+
+    def _shows(self, name: str) -> bool:
+        return self.evidence.node_ports is not None if name == NODE_PORTS else name in self.evidence.options
+
+    def _shown(self, name: str) -> Known | None:
+        """Return a value that gives the rules of the node."""
+        ports = self.evidence.node_ports
+        if name == NODE_PORTS and ports is not None:
+            is_default = not ports.limited and not ports.addresses and ports.fits([], self.cluster.primary, ())
+            return Known([] if is_default else ports.value(self.families), Origin.RULES)
+        if not self._shows(name):
+            return None
+        value, pod_cidrs = self.evidence.options[name], self.cluster.pod_cidrs
+        if name == _DETECT_LOCAL and pod_cidrs and _gives(name, _NODE_CIDR, value, pod_cidrs):
+            value = _NODE_CIDR
+        return Known(value, Origin.RULES)
+
+    def _source(self, name: str, known: Known, author: PastRun | None) -> Origin:
+        places = [run.place for run in self.past if name not in run.given and run.options.get(name) == known]
+        if Origin.LAST_APPLIED in places:
+            return Origin.LAST_APPLIED
+        is_reset = author is not None and name in author.given
+        if self._shows(name) and not is_reset and (
+                known.origin is Origin.RULES or self._fits(name, known.value, self.cluster.primary)):
+            return Origin.RULES
+        is_at_hand = known.origin is Origin.DEFAULT or (
+            known.origin is Origin.PROXY_CONFIG and self.cluster.options.get(name, ()) == known.value)
+        return known.origin if is_at_hand or author is None else author.place
+
+    def _checked(self, decision: Decision) -> Decision:
+        """Return the decision about node ports that only rules tell, with what they leave open."""
+        ports = NodePorts.of_value(decision.known.value)
+        if self.author(NODE_PORTS) is None:
+            ports = self.evidence.node_ports or ports
+        if gap := ports.gap(self.families, self.addresses):
+            # Without any address, a lost rule is more likely than a limit. A comparison must show it.
+            known = decision.known if ports.addresses else Known([], Origin.DEFAULT)
+            return decision._replace(known=known, unknown=f"{NODE_PORTS}: {gap}. {_ADVICE}")
+        closed = [family for family in ports.limited
+                  if not ports.cidrs[family] and family in map(family_of, self.cluster.primary)]
+        doubt = ports.describe_former(self.addresses) or (closed and f"node ports stay closed in {closed[0]}")
+        return decision._replace(warning=f"{NODE_PORTS}: {doubt}. {_ADVICE}") if doubt else decision
+
+    def _warning_about_reset(self, name: str, author: PastRun | None) -> str:
+        ports = self.evidence.node_ports
+        if name != NODE_PORTS or author is None or not author.given.get(name) or not (ports and ports.limited):
+            return ""
+        return (f"{name}: an earlier task has set {', '.join(author.given[name])}, and this one does not. Node ports "
+                "return to the addresses that kube-proxy has by default")
+
+
+def _gives(name: str, value: Any, shown: Any, pod_cidrs: Sequence[Any]) -> bool:
+    """Return whether a value gives rules that show ``shown``. They have the CIDRs only of families with Services."""
+    if name != _DETECT_LOCAL or not value or not shown:
+        return bool(value == shown)
+    if not shown["cidrs"]:
+        return (value["mode"], value["interface"]) == (shown["mode"], shown["interface"])
+    cidrs = value["cidrs"] or ()
+    if value["mode"] == _NODE_CIDR["mode"] and not cidrs:
+        cidrs = pod_cidrs or shown["cidrs"]
+    try:
+        return {parse_network(cidr).text for cidr in shown["cidrs"]} <= {
+            parse_network(cidr).text for cidr in cidrs if cidr}
+    except (ValueError, TypeError, AttributeError):
+        return False
