@@ -28,9 +28,9 @@ description:
   - If an endpoint has several addresses, the first one is used, as the Kubernetes API defines.
   - The source ranges of a Service apply to its load-balancer addresses, not to its node ports.
   - The module detects the kube-proxy options that the task does not set, from O(layout) to O(feature_gates). It
-    asks the kube-proxy that runs on the node. If none answers, it uses the last-applied configuration
-    (O(remember)), the rules on the node, the ConfigMap C(kube-system/kube-proxy) and the Node object in O(cluster), in
-    this order. If no source provides an option, it has kube-proxy's default value. RV(detected) has the values and
+    asks the kube-proxy that runs on the node. If none answers, it uses the ConfigMap C(kube-system/kube-proxy) and
+    the Node object in O(cluster), what earlier runs have found, and the rules on the node. C(docs/detection.md) says
+    which wins. If no source provides an option, it has kube-proxy's default value. RV(detected) has the values and
     their sources.
   - In nftables mode (O(mode)), the module creates the tables C(ip kube-proxy) and C(ip6 kube-proxy) instead. It changes
     only the elements, rules and chains that differ. For each family, all changes become effective at once.
@@ -174,7 +174,8 @@ options:
   nodeport_addresses:
     description:
       - CIDRs of the node's addresses that accept connections to node ports. With an empty list, all addresses do.
-      - Detected by default, otherwise an empty list.
+      - Detected by default, otherwise an empty list. The task fails if the rules limit node ports to addresses that the
+        node no longer has, and no source tells the CIDRs.
       - V(primary) selects the addresses of the Node object. It needs O(layout=1.31) or newer. Together with CIDRs,
         it needs O(layout=1.37) or newer.
     type: list

@@ -97,7 +97,7 @@ def _detect_on_node(params: ProxyParams, context: RunContext, earlier: EarlierRu
     """Read the sources that can matter, and decide."""
     node, running, warnings = context.node, ask_proxy(context.node), list[str]()
     versions = [source_with_version(Origin.RUNNING, running.version, warnings)] if running else []
-    is_told = not open_options(params) or bool(running and (versions[0].versions or params.layout != AUTO))
+    is_told = _is_told(params, versions)
     is_repeated = not running and _repeats_last_applied(params, earlier, past)
     if not is_told and not is_repeated:
         objects = cluster_objects(params, objects, warnings)
@@ -111,6 +111,11 @@ def _detect_on_node(params: ProxyParams, context: RunContext, earlier: EarlierRu
     versions += _version_sources(clues)
     detection = _decide(replace(params, mode=clues.mode), clues, versions, objects, warnings)
     return _with_mode(with_newer_version(detection, versions, node, is_managed=bool(earlier.params)), origin)
+
+
+def _is_told(params: ProxyParams, of_proxy: Sequence[Source]) -> bool:
+    """Return whether the task and a running kube-proxy leave no option open. It may not know its version."""
+    return not open_options(params) or any(source.versions or params.layout != AUTO for source in of_proxy)
 
 
 def _clues_on_node(params: ProxyParams, context: RunContext, past: Sequence[PastRun], objects: Sequence[Any],
