@@ -90,12 +90,12 @@ class OwnedState:
                    for rules in chains.values() for rule in rules)
 
     def _plan_table(self, name: str, before: Table, now: Table, foreign: Collection[str]) -> TablePlan:
-        """``foreign``: chains that stay as they are, with their jumps, although a module can own them."""
+        """``foreign``: owned chains that stay as they are. Those that are new also keep their jumps."""
         removed: dict[str, Sequence[str]] = {chain: rules for chain, rules in before.chains.items()
                                              if self._owns(name, chain) and chain not in foreign}
         added = [chain for chain in now.chains
                  if self._owns(name, chain) and chain not in removed and chain not in foreign]
-        edits, kept_jumps = [], set(foreign)
+        edits, kept_jumps = [], {chain for chain in foreign if chain not in before.chains}
         for shared in self._shared_chains(name).values():
             change = _plan_shared_chain(shared, before, now)
             if change is None or _others_need_jumps(shared, before, now):
