@@ -27,6 +27,7 @@ from .ip_pools import Pool
 from .iptables.state import render_state
 from .nftables.state import render_part
 from .options import CalicoOptions
+from .set_repair import sets_to_repair
 
 
 class Manager(NamedTuple):
@@ -49,7 +50,8 @@ def dataplane_of(manager: Manager, options: CalicoOptions, node: NodeState) -> D
     states = _States(manager, options)
     others, name_addresses = partial(_other_programs, options, node), partial(address_names, pools=manager.pools)
     iptables = IptablesDataplane(states.desired_state, states.absent_state, others, states.warnings,
-                                 address_names=name_addresses, nftables_tables=(names.TABLE, names.PROXY_TABLE))
+                                 address_names=name_addresses, nftables_tables=(names.TABLE, names.PROXY_TABLE),
+                                 too_new_sets=partial(sets_to_repair, options, node, states.warnings))
     is_both = replaces_other_dataplane(options, node)
     if not options.nftables and not is_both:
         return iptables._replace(stale_flows=manager.stale_flows[0]) if manager.stale_flows else iptables

@@ -21,10 +21,13 @@ FIP_SNAT = "cali-fip-snat"
 NAT_OUTGOING = "cali-nat-outgoing"
 
 # chains in filter
+INPUT = "cali-INPUT"
 FORWARD = "cali-FORWARD"
 CIDR_BLOCK = "cali-cidr-block"
 FORWARD_CHECK = "cali-forward-check"
 SET_ENDPOINT_MARK = "cali-set-endpoint-mark"
+#: How the names of some chains begin that Felix has in each family that it manages, and that no module creates.
+FELIX_CHAINS = (INPUT, "cali-from-", "cali-to-")
 
 # ids of IP sets
 MASQ_POOLS = "masq-ipam-pools"

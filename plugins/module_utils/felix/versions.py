@@ -123,6 +123,11 @@ def is_at_least(text: str, first: str) -> bool:
     return _release(text)[0] >= _release(first)[0]
 
 
+def panics_on_unreadable_sets(text: str) -> bool:
+    """Return whether Felix of a version does not start if it cannot list one of its ipsets. Raises ``ValueError``."""
+    return not _has(_release(text), ((30, 6), (31, 3)))
+
+
 def _release(text: str) -> tuple[int, int]:
     """Return the minor version and the patch."""
     # YAML reads 3.30 as the number 3.3.

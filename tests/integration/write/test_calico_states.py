@@ -9,6 +9,7 @@ from types import ModuleType
 from typing import Any
 
 import pytest
+from ansible_collections.metal.nodenet.plugins.module_utils.netfilter.kernel.ipset import Ipset
 from ansible_collections.metal.nodenet.plugins.modules import (
     calico_host_ips,
     calico_masq,
@@ -80,6 +81,9 @@ def test_rendered_text_can_be_loaded(kube_node: Node, module: ModuleType) -> Non
     rendered = kube_node.module(module=module, state="rendered", **ALL_ARGUMENTS[module])["rendered"]
     sets = "".join(rendered.pop("sets", {}).values())
     kube_node.exec("ipset", "restore", text=sets)
+    # The command may have chosen revisions that a run would replace.
+    kube_node.exec("ipset", "destroy")
+    kube_node.run_inside(lambda: Ipset().restore(sets))
     for family, tables in rendered.items():
         for text in tables.values():
             kube_node.load(family, text)

@@ -17,11 +17,13 @@ from ...messages import short_repr
 from ..errors import SaveFormatError, ToolError, ToolTimeoutError
 from ..model import CurrentSet
 from .process import find_tool, run_tool
+from .set_revisions import PORTABLE_REVISIONS, create_portable_set, newest_revision
 
 _ERROR_LINE = re.compile(r"[Ee]rror in line (\d+)")
 _MAXELEM = re.compile(r"\bmaxelem ([0-9]{1,10})\b")
 _FAMILY = re.compile(r"\bfamily (\w+)")
 _NETMASK = re.compile(r"\bnetmask ([0-9]{1,3})\b")
+_CREATION = re.compile(r"(?m)^create (\S+) (\S+) family (inet6?) maxelem ([0-9]+)$")
 _ENTRIES = re.compile(r"(?m)^Number of entries: (\d+)")
 #: The types that this collection writes.
 _OWN_TYPES = ("hash:net", "hash:ip")
@@ -73,13 +75,40 @@ class Ipset:
         return {name: int(match.group(1)) for name, match in matches.items() if match}
 
     def restore(self, text: str) -> None:
-        """Execute commands in order. The first error stops it, and earlier changes stay. Raises ``ToolError``."""
+        """Execute commands in order. The first error stops it, and earlier changes stay. Raises ``ToolError``.
+
+        No set is created in a newer revision than the portable one, not even for a moment.
+        """
+        start = 0
+        for creation in _CREATION.finditer(text):
+            name, set_type, family, maxelem = creation.groups()
+            try:
+                if self._is_too_new(set_type, family):
+                    self._restore_part(text, start, creation.start())
+                    create_portable_set(name, set_type, family, int(maxelem))
+                    start = creation.end()
+            except OSError as error:
+                raise ToolError(f"the kernel has refused '{creation[0]}': {error}", ["ipset", "restore"]) from None
+        self._restore_part(text, start, len(text))
+
+    def _restore_part(self, text: str, start: int, end: int) -> None:
+        if not text[start:end].strip():
+            return
         try:
-            self._run(["restore"], text)
+            # The empty lines keep the line numbers in errors.
+            self._run(["restore"], "\n" * text.count("\n", 0, start) + text[start:end])
         except ToolTimeoutError:
             raise
         except ToolError as error:
             raise _with_failed_line(error, text) from None
+
+    def _is_too_new(self, set_type: str, family: str) -> bool:
+        """Return whether the command would choose a newer revision than the portable one. Raises ``OSError``."""
+        portable = PORTABLE_REVISIONS.get(set_type)
+        if portable is None or newest_revision(set_type, family) <= portable:
+            return False
+        known = re.findall(rf"(?m)^\s+{set_type}\s+([0-9]+)\s", self._run(["help"]))
+        return not known or max(map(int, known)) > portable
 
     def destroy(self, name: str) -> None:
         """Delete a set. Retries, because the kernel releases a set shortly after the last rule that used it."""

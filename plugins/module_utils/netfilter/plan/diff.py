@@ -59,7 +59,8 @@ def set_diffs(changes: Sequence[SetChange], label: str, limit: int = 0) -> list[
         remark = "only the members that differ" if change.action == "members" else ""
         if change.action != "members":
             if old and not old.unreadable:
-                old_lines.insert(0, f"create {change.name} {old.type} maxelem {old.maxelem}")
+                revision = f"  # revision {change.too_new_revision} is too new" if change.too_new_revision else ""
+                old_lines.insert(0, f"create {change.name} {old.type} maxelem {old.maxelem}{revision}")
             if new:
                 new_lines.insert(0, f"create {change.name} {new.type} maxelem {new.maxelem}")
         sections.append(Section(change.name, old_lines, new_lines, remark=remark, kind="set"))

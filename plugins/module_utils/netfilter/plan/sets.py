@@ -4,9 +4,9 @@
 """Plan the changes of ipsets and write them as input for ``ipset restore``.
 
 A set in use changes member by member. New members are added before old ones are removed, so members that stay are never
-missing. A set with another ``maxelem``, or one that cannot be read, is built under a temporary name and swapped, which
-does not affect the rules that use it. The kernel swaps only sets of the same type, so a set of another type can only be
-replaced if no rule uses it.
+missing. A set with another ``maxelem`` or a revision that is too new, or one that cannot be read, is built under a
+temporary name and swapped, which does not affect the rules that use it. The kernel swaps only sets of the same type, so
+a set of another type can only be replaced if no rule uses it.
 """
 
 from __future__ import annotations
@@ -34,6 +34,8 @@ class SetChange(NamedTuple):
     after: DesiredSet | None
     #: ``create``, ``members`` (add and remove members), ``swap``, ``replace`` or ``destroy``.
     action: str
+    #: The revision of the existing set, if that is a reason to swap it.
+    too_new_revision: int | None = None
 
     @property
     def added(self) -> list[str]:
@@ -60,15 +62,17 @@ def temporary_name(name: str) -> str:
     return f"nodenet-{zlib.crc32(name.encode()):08x}"
 
 
-def plan_sets(current: Mapping[str, CurrentSet], desired: DesiredState) -> list[SetChange]:
+def plan_sets(current: Mapping[str, CurrentSet], desired: DesiredState,
+              too_new: Mapping[str, int] | None = None) -> list[SetChange]:
     """Return the changes that lead from the current to the desired sets of one address family.
 
-    Raises ``PlanError`` if the kernel would reject a set.
+    ``too_new``: the sets to create again, with their revisions. Raises ``PlanError`` if the kernel would reject a set.
     """
     changes = []
     for desired_set in desired.sets:
         _validate(desired_set)
-        change = _plan_set(desired_set, current.get(desired_set.name), ipset_family(desired.family))
+        change = _plan_set(desired_set, current.get(desired_set.name), ipset_family(desired.family),
+                           (too_new or {}).get(desired_set.name))
         if change is not None:
             changes.append(change)
     desired_names = {desired_set.name for desired_set in desired.sets}
@@ -88,7 +92,8 @@ def _validate(desired: DesiredSet) -> None:
                         f"{desired.maxelem}")
 
 
-def _plan_set(desired: DesiredSet, current: CurrentSet | None, family: str) -> SetChange | None:
+def _plan_set(desired: DesiredSet, current: CurrentSet | None, family: str,
+              too_new_revision: int | None = None) -> SetChange | None:
     if current is None:
         return SetChange(desired.name, None, desired, "create")
     if current.unreadable:
@@ -99,13 +104,23 @@ def _plan_set(desired: DesiredSet, current: CurrentSet | None, family: str) -> S
                             f"{family}. The kernel cannot change the type while {current.references} rules use the "
                             "set. Remove them first (state: absent)")
         return SetChange(desired.name, current, desired, "replace")
-    if current.maxelem != desired.maxelem:
-        return SetChange(desired.name, current, desired, "swap")
+    if current.maxelem != desired.maxelem or too_new_revision:
+        return SetChange(desired.name, current, desired, "swap", too_new_revision)
     if current.members == desired.members:
         return None
     # For a moment, the set contains old and new members.
     fits = len(current.members | desired.members) <= desired.maxelem
     return SetChange(desired.name, current, desired, "members" if fits else "swap")
+
+
+def without_repairs(changes: Sequence[SetChange]) -> list[SetChange]:
+    """Return the changes as they would be if no revision were too new.
+
+    A revision affects no packet, so a reviewed plan stays valid whether or not it has shown the repair.
+    """
+    planned = (_plan_set(change.after, change.before, change.before.family)
+               if change.too_new_revision and change.before and change.after else change for change in changes)
+    return [change for change in planned if change is not None]
 
 
 def ipset_restore_input(changes: Sequence[SetChange], family: str, existing: frozenset[str] = frozenset()) -> str:

@@ -23,6 +23,8 @@ class FamilyState(NamedTuple):
     #: The current sets among ``set_names``.
     sets: Mapping[str, CurrentSet]
     ipset: Ipset
+    #: The sets to create again because older tools cannot read them, with their revisions.
+    too_new_sets: Mapping[str, int] = {}
 
     @property
     def set_names(self) -> list[str]:

@@ -60,6 +60,8 @@ class IptablesDataplane(NamedTuple):
         summarize_differences, titles=lambda _removals: {})
     #: Tables with rules for the same purpose. They are removed when the desired state is complete.
     replaces: Dataplane | None = None
+    #: Return the value for ``FamilyState.too_new_sets``.
+    too_new_sets: Callable[[FamilyState], Mapping[str, int]] = lambda _state: {}
 
     def render(self, families: Sequence[str]) -> dict[str, Any]:
         """Return the desired state as text."""
@@ -89,7 +91,9 @@ class IptablesDataplane(NamedTuple):
         current = _current(context)
         with context.timer.phase("render"):
             desired = [early.get(_key(one.tool)) or self.desired(one.tool.family, one.tool) for one in current]
-        return IptablesPlan(_with_sets(context, current, desired), self, context)
+        states = [state._replace(too_new_sets=self.too_new_sets(state))
+                  for state in _with_sets(context, current, desired)]
+        return IptablesPlan(states, self, context)
 
     def removal(self, context: RunContext) -> IptablesPlan:
         """Return the plan that removes the rules from both backends."""

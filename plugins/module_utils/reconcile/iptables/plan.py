@@ -17,7 +17,7 @@ from ...netfilter.kernel.iptables import LEGACY
 from ...netfilter.kernel.native_rules import has_placeholder
 from ...netfilter.model import CurrentSet
 from ...netfilter.plan.diff import rule_diffs, set_diffs
-from ...netfilter.plan.sets import keep_referenced_sets, plan_sets
+from ...netfilter.plan.sets import keep_referenced_sets, plan_sets, without_repairs
 from ...netfilter.plan.summary import count_changes, count_members, plan_hash
 from ...netfilter.plan.tables import EMPTY_TABLE, plan_family
 from ...netfilter.saved.native_tables import with_comments
@@ -67,7 +67,8 @@ class IptablesPlan:
             bool(self), [note for plan in plans for note in plan.notes],
             {**count_changes(plans), "set_members": count_members([one for change in self.changes
                                                                    for one in change.sets])},
-            plan_hash([(change.state.current.label, change.plan, change.sets) for change in self.changes]))
+            plan_hash([(change.state.current.label, change.plan, without_repairs(change.sets))
+                       for change in self.changes]))
 
     def stale_flows(self) -> list[FlowSelector]:
         """Return the flows that are stale when the node has its desired state."""
@@ -172,7 +173,8 @@ def _plan(state: FamilyState, warnings: list[Message]) -> PlannedChange:
     warnings += plan.warnings
     warnings += [f"set {name} cannot be read and will be replaced: {found.unreadable}"
                  for name, found in state.sets.items() if found.unreadable]
-    return PlannedChange(state, plan, keep_referenced_sets(plan_sets(state.sets, state.desired), plan, warnings))
+    sets = plan_sets(state.sets, state.desired, state.too_new_sets)
+    return PlannedChange(state, plan, keep_referenced_sets(sets, plan, warnings))
 
 
 def _check_readable(change: PlannedChange, may_replace: bool) -> None:
