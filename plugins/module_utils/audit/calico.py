@@ -14,6 +14,7 @@ from ..cluster.kinds import kinds_read
 from ..cluster.own_node import own_node_name
 from ..diagnosis.checks.old_tables import OLD_BACKEND
 from ..felix.detect.backend import felix_backend
+from ..felix.detect.families import WITHOUT_IPV6, has_ipv6_pool
 from ..felix.module import other_agents
 from ..felix.names import TABLE
 from ..felix.options import CalicoOptions
@@ -74,21 +75,16 @@ def expects_calico(context: RunContext) -> bool:
 def without_unused_ipv6(detection: Detection[Any], node: NodeState) -> Detection[Any]:
     """Return the detection for IPv4 only, if nothing sets the families and Calico has no pool and no chain in IPv6.
 
-    Calico's manifest turns IPv6 off in Felix's environment, which no object and no saved file shows. Runs that write
-    do not conclude this, because a node that they have not written yet looks the same.
+    All runs conclude this from Felix's own chains in the table filter. For an audit, any chain of Calico is enough,
+    because saved files often have only the table nat.
     """
     params, detected, objects = detection.params, detection.detected or {}, detection.objects or ()
     if not isinstance(params, CalicoOptions) or detected.get("families", {}).get("source") != "default" or (
-            "IPPool" not in kinds_read(objects) or any(map(_is_ipv6_pool, objects))
+            "IPPool" not in kinds_read(objects) or has_ipv6_pool(objects)
             or _has_rules(node, IPV6, params) or not _has_rules(node, IPV4, params)):
         return detection
     return replace(detection, params=replace(params, families=[IPV4]), detected={
-        **detected, "families": {"value": [IPV4], "source": "no chain and no pool in IPv6"}})
-
-
-def _is_ipv6_pool(item: Any) -> bool:
-    spec = item.get("spec") if isinstance(item, dict) and item.get("kind") == "IPPool" else None
-    return isinstance(spec, dict) and ":" in str(spec.get("cidr"))
+        **detected, "families": WITHOUT_IPV6._asdict()})
 
 
 def _has_rules(node: NodeState, family: str, options: CalicoOptions) -> bool:

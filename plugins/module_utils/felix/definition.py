@@ -11,11 +11,12 @@ from typing import Any, TypeVar
 
 from ..netfilter.model import IPV4
 from ..reconcile.context import RunContext
-from ..reconcile.dataplane import Dataplane
+from ..reconcile.dataplane import Dataplane, DataplanePlan
 from ..reconcile.definition import ModuleDefinition
 from .desired import ManagerRules
 from .detect.dataplane import observed_dataplane
 from .detect.detect import Adjust, detect
+from .detect.families import KEPT_IPV6_OFF
 from .iptables.state import render_state
 from .module import Manager, dataplane_of
 from .nftables.state import render_part
@@ -39,4 +40,8 @@ def calico_module(name: str, options: type[_Options],
                             lambda family: render_state(absent_rules(family)),
                             partial(detect, absent_rules, adjust=adjust),
                             absent_part=lambda family: render_part(absent_rules(family)),
-                            observed_changes=partial(observed_dataplane, absent_rules), **fields)
+                            observed_changes=partial(observed_dataplane, absent_rules), kept=_kept, **fields)
+
+
+def _kept(options: CalicoOptions, _plan: DataplanePlan) -> dict[str, Any]:
+    return {KEPT_IPV6_OFF: True} if options.keeps_ipv6_off else {}

@@ -68,6 +68,8 @@ class CalicoOptions(ModuleOptions):
                                   choices=[IPTABLES, NFTABLES, BPF])
     #: The mode that kube-proxy has after this play, for the detection. None: the one that it has now.
     kube_proxy_mode: str | None = option("str", choices=[IPTABLES, NFTABLES])
+    #: Only Felix's process or its chains have shown that it has IPv6 switched off, so later runs must be told.
+    keeps_ipv6_off: bool = False
 
     @classmethod
     def felix_table(cls) -> dict[str, FelixOption]:

@@ -11,25 +11,26 @@ Felix's default.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import replace
 from typing import Any, NamedTuple, TypeVar
 
-from ...cluster.input import cluster_objects, node_name_of, objects_by_kind
+from ...cluster.input import cluster_objects, node_name_of
 from ...cluster.own_node import find_own_node
 from ...messages import short_repr
 from ...netfilter.errors import BackendError
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
-from ...netfilter.model import FAMILIES, IPV4
+from ...netfilter.model import FAMILIES, IPV4, IPV6
 from ...netfilter.rules.addresses import family_of
 from ...node_state.state import NodeState
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection, EarlierRuns
 from .. import names
 from ..desired import ManagerRules
-from ..ip_pools import read_pools
 from ..options import BPF, METADATA_ADDRESS, METADATA_PORT, NFTABLES, CalicoOptions
 from ..unread import options_set_by_task, refuse_lost_options
 from ..versions import NEWEST, calico_version, supported_version
 from .dataplane import Clues, dataplane_with_rules, detect_dataplane
+from .families import families_by_evidence
 from .newer import with_newer_version
 from .rules_on_node import in_nftables, table_error
 from .sources import LOCAL_SOURCES, Configuration, Setting, of_cluster
@@ -83,8 +84,7 @@ def detect(absent_rules: Callable[[str], ManagerRules], options: _Options, conte
         return Detection(options, not_compared=reason, is_node=is_node)
 
     settings.update(_settings(options, configuration, node, warnings))
-    if options.nftables and not has_felix and "families" in settings:
-        settings["families"] = _families_of_table(settings["families"], node, known_objects)
+    options = _with_families(options, settings, context, earlier, known_objects, absent_rules(IPV6))
     adjustment = adjust(options, settings, context, earlier) if adjust else Adjustment()
     settings.update(adjustment.settings)
     warnings += adjustment.warnings
@@ -139,15 +139,18 @@ def _reason_not_to_compare(options: CalicoOptions, node: NodeState, is_detected:
     return ""
 
 
-def _families_of_table(configured: Setting, node: NodeState, objects: Sequence[Any]) -> Setting:
-    """Return IPv4 in place of the default if Felix has no table for IPv6, and the cluster has pools only in IPv4.
-
-    Calico's manifest turns IPv6 off in Felix's environment, which is unknown without the process.
-    """
-    if configured.source != "default" or f"ip6 {names.TABLE}" in node.all_tables() or not in_nftables(node).of_felix:
-        return configured
-    families = {pool.network.family for pool in read_pools(objects_by_kind(objects, ("IPPool",))["IPPool"])[0]}
-    return Setting([IPV4], "no chain and no pool in IPv6") if families == {IPV4} else configured
+def _with_families(options: _Options, settings: dict[str, Setting], context: RunContext, earlier: EarlierRuns,
+                   objects: Sequence[Any], absent: ManagerRules) -> _Options:
+    """Replace the default of ``families`` in the settings if Felix has IPv6 switched off. Return the new options."""
+    setting = settings.get("families")
+    if setting is None:
+        return options
+    if setting.source != "default":
+        is_local = setting.source in {source.name for source in context.node.read(LOCAL_SOURCES)}
+        return replace(options, keeps_ipv6_off=is_local and setting.value == [IPV4])
+    shown = families_by_evidence(options, context, earlier, objects, absent)
+    settings["families"] = shown or setting
+    return replace(options, keeps_ipv6_off=shown is not None)
 
 
 def _settings(options: CalicoOptions, configuration: Configuration, node: NodeState,

@@ -18,7 +18,7 @@ from .. import names
 from ..desired import ManagerRules
 
 #: Felix always has these chains in the table filter, and no module creates them.
-_ONLY_FELIX = ("cali-INPUT", "cali-OUTPUT")
+_ONLY_FELIX = (names.INPUT, names.OUTPUT)
 #: The name of a pod's interface follows this.
 _TO_WORKLOAD = "cali-tw-"
 
