@@ -18,7 +18,7 @@ description:
   - If an external address is mapped to several pods, or a pod has several external addresses, the module warns and uses
     the address that comes first in text order, like Felix.
   - After a successful update, the module deletes the connection-tracking flows of external addresses that were removed
-    or mapped to another pod.
+    or mapped to another pod. It also deletes UDP flows to an external address that began before its rules existed.
 extends_documentation_fragment:
   - metal.nodenet.netfilter
   - metal.nodenet.calico

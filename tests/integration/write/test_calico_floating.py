@@ -216,6 +216,33 @@ def test_only_flows_of_changed_floating_ips_are_deleted(kube_node: Node, change:
     assert flows(kube_node) == listed(*remaining)
 
 
+@pytest.mark.parametrize("dataplane", ["iptables", pytest.param("nftables", marks=pytest.mark.slow)])
+def test_only_untranslated_udp_flows_to_a_new_floating_ip_are_deleted(nft_node: Node, dataplane: str) -> None:
+    prepare(nft_node, floating_ip, **ONE, dataplane=dataplane)
+    added = ["198.51.100.11", "2001:db8:3::2"]
+    for address, elsewhere in zip(added, ("10.65.0.77", "2001:db8:2::77")):
+        make_flow(nft_node, "tcp", address, address)
+        make_flow(nft_node, "udp", address, elsewhere)
+        make_flow(nft_node, "udp", elsewhere, elsewhere)
+    make_flow(nft_node, "udp", "198.51.100.10", "10.65.0.2")
+    others = flows(nft_node)
+    for address in added:
+        make_flow(nft_node, "udp", address, address)
+    result = nft_node.four_ways(lambda: flows(nft_node), module=floating_ip, **TWO, dataplane=dataplane)
+    assert [(entry["protocol"], *entry["destinations"]) for entry in result["stale_flows"]] == [
+        ("udp", address) for address in added]
+    assert (result["plan"]["flows"]["removed"], flows(nft_node)) == (2, others)
+
+
+@pytest.mark.slow
+def test_a_udp_flow_that_began_while_a_jump_was_missing_is_deleted(nft_node: Node) -> None:
+    prepare(nft_node, floating_ip, **ONE)
+    nft_node.iptables("-t", "nat", "-F", "PREROUTING")
+    make_flow(nft_node, "udp", "198.51.100.10", "198.51.100.10")
+    run(nft_node, **ONE)
+    assert flows(nft_node) == []
+
+
 @pytest.mark.slow
 def test_flows_to_the_new_pod_are_kept(kube_node: Node) -> None:
     prepare(kube_node, floating_ip, **ONE)

@@ -74,7 +74,11 @@ def aggregate(floating_ips: Iterable[FloatingIP]) -> tuple[dict[str, str], dict[
 
 
 def stale_flows(current: Tables, desired: DesiredState) -> list[FlowSelector]:
-    """Return selectors of the flows to external addresses that are removed or lead to another pod."""
+    """Return selectors of the flows to external addresses that are removed or lead to another pod.
+
+    A UDP flow that began while its address was not translated stays so as long as packets arrive. That also happens
+    while only a jump is missing, so each change selects these flows for all external addresses.
+    """
     before = current["nat"].chains.get(names.FIP_DNAT, ()) if "nat" in current else ()
     after = desired.tables["nat"].chains.get(names.FIP_DNAT) if "nat" in desired.tables else None
     return stale_flows_between(before, after.rules if after else (), desired.family)
@@ -89,10 +93,14 @@ def stale_table_flows(family: str, before: NftTable, after: NftTable) -> list[Fl
 def stale_flows_between(before: Iterable[str], after: Iterable[str], family: str) -> list[FlowSelector]:
     """Return the same selectors for the rules of ``cali-fip-dnat`` before and after a change."""
     old, new = mappings_in(before), mappings_in(after)
-    return [FlowSelector(family, frozenset({external}), 0,
-                         frozenset({(new[external], 0)} if external in new else ()),
-                         f"floating IP {external}", f"it led to {internal}")
-            for external, internal in sorted(old.items()) if new.get(external) != internal]
+    selectors = [FlowSelector(family, frozenset({external}), 0,
+                              frozenset({(new[external], 0)} if external in new else ()),
+                              f"floating IP {external}", f"it led to {internal}")
+                 for external, internal in sorted(old.items()) if new.get(external) != internal]
+    return selectors + [
+        FlowSelector(family, frozenset({external}), 0, frozenset({(internal, 0)}), f"floating IP {external}",
+                     "flows that began before its rules are not translated", untranslated=True)
+        for external, internal in sorted(new.items()) if old.get(external, internal) == internal]
 
 
 def mappings_in(rules: Iterable[str]) -> dict[str, str]:
