@@ -27,16 +27,21 @@ def sets_to_repair(options: CalicoOptions, node: NodeState, warnings: list[str],
                  if desired.name in state.sets and (revision := unportable_revision(desired.name))}
     if not revisions:
         return {}
-    has_felix_chains = state.current.dump.has_chain(names.FELIX_CHAINS)
-    is_running = bool(node.programs(FELIX_PROGRAMS))
-    problems = [f"set {name} has revision {revision}, which ipset 7.11 in calico/node cannot read"
-                for name, revision in revisions.items()]
-    if not is_running and (options.takeover or not has_felix_chains):
-        warnings += [f"{problem}. It is replaced with a set of an older revision" for problem in problems]
-        return revisions
-    if is_running and not has_felix_chains:
-        warnings += [f"{problem}. If Felix keeps restarting, stop it and run this task again" for problem in problems]
-    elif not is_running and panics_on_unreadable_sets(options.calico_version):
-        warnings += [f"{problem}. Unless Felix has created it, set takeover: true to replace it before Felix starts"
-                     for problem in problems]
-    return {}
+    may_repair, advice = _decision(options, bool(node.programs(FELIX_PROGRAMS)),
+                                   state.current.dump.has_chain(names.FELIX_CHAINS))
+    if advice:
+        warnings += [f"set {name} has revision {revision}, which ipset 7.11 in calico/node cannot read. {advice}"
+                     for name, revision in revisions.items()]
+    return revisions if may_repair else {}
+
+
+def _decision(options: CalicoOptions, is_felix_running: bool, has_felix_chains: bool) -> tuple[bool, str]:
+    """Return whether sets may be replaced, and what to tell the user; empty if nothing is wrong."""
+    if is_felix_running:
+        # A Felix that cannot list its sets writes no chains.
+        return False, "" if has_felix_chains else "If Felix keeps restarting, stop it and run this task again"
+    if options.takeover or not has_felix_chains:
+        return True, "It is replaced with a set of an older revision"
+    if panics_on_unreadable_sets(options.calico_version):
+        return False, "Unless Felix has created it, set takeover: true to replace it before Felix starts"
+    return False, ""

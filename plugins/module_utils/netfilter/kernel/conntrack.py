@@ -84,13 +84,16 @@ def find_flows(selectors: Sequence[FlowSelector]) -> list[Flow]:
     """Return all selected flows. Raises ``FlowError``."""
     flows: list[Flow] = []
     for family in dict.fromkeys(selector.family for selector in selectors):
-        of_family = [selector for selector in selectors if selector.family == family]
-        keep = {(address, selector.port): selector.keep for selector in of_family if not selector.untranslated
-                for address in selector.addresses}
-        translated = {address for selector in of_family if selector.untranslated for address in selector.addresses}
-        flows += [flow for flow in list_flows(family, b"" if keep else _IS_UDP)
-                  if _is_stale(flow, keep) or (flow.destination[0] in translated and flow.is_untranslated_udp)]
+        flows += _selected_flows(family, [selector for selector in selectors if selector.family == family])
     return flows
+
+
+def _selected_flows(family: str, selectors: Sequence[FlowSelector]) -> list[Flow]:
+    keep = {(address, selector.port): selector.keep for selector in selectors if not selector.untranslated
+            for address in selector.addresses}
+    translated = {address for selector in selectors if selector.untranslated for address in selector.addresses}
+    return [flow for flow in list_flows(family, b"" if keep else _IS_UDP)
+            if _is_stale(flow, keep) or (flow.destination[0] in translated and flow.is_untranslated_udp)]
 
 
 def udp_destinations(family: str) -> list[tuple[str, int, str, int, bool]]:

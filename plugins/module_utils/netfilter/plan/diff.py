@@ -59,12 +59,15 @@ def set_diffs(changes: Sequence[SetChange], label: str, limit: int = 0) -> list[
         remark = "only the members that differ" if change.action == "members" else ""
         if change.action != "members":
             if old and not old.unreadable:
-                revision = f"  # revision {change.too_new_revision} is too new" if change.too_new_revision else ""
-                old_lines.insert(0, f"create {change.name} {old.type} maxelem {old.maxelem}{revision}")
+                old_lines.insert(0, f"create {change.name} {old.type} maxelem {old.maxelem}{_revision_remark(change)}")
             if new:
                 new_lines.insert(0, f"create {change.name} {new.type} maxelem {new.maxelem}")
         sections.append(Section(change.name, old_lines, new_lines, remark=remark, kind="set"))
     return [DiffEntry(f"{label} sets", sections, changed_names(sections))]
+
+
+def _revision_remark(change: SetChange) -> str:
+    return f"  # revision {change.too_new_revision} is too new" if change.too_new_revision else ""
 
 
 def _estimate_lines(table: TablePlan) -> int:
