@@ -27,6 +27,7 @@ from ..node_state.state import NodeState
 from ..reconcile.backends import audit_context, shared_families
 from ..reconcile.context import RunContext
 from ..reconcile.definition import Detection
+from ..reconcile.origin import Origin
 from ..reconcile.states import ModuleOptions
 
 _CHAINS = ("cali-",)
@@ -79,7 +80,7 @@ def without_unused_ipv6(detection: Detection[Any], node: NodeState) -> Detection
     because saved files often have only the table nat.
     """
     params, detected, objects = detection.params, detection.detected or {}, detection.objects or ()
-    if not isinstance(params, CalicoOptions) or detected.get("families", {}).get("source") != "default" or (
+    if not isinstance(params, CalicoOptions) or detected.get("families", {}).get("source") is not Origin.DEFAULT or (
             "IPPool" not in kinds_read(objects) or has_ipv6_pool(objects)
             or _has_rules(node, IPV6, params) or not _has_rules(node, IPV4, params)):
         return detection

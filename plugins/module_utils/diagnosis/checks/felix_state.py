@@ -17,6 +17,7 @@ from ...felix.service_loops.objects import read_bgp_configuration
 from ...finding import NOTE, WARNING, Code, Finding
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
 from ...netfilter.model import IPV4, IPV6
+from ...reconcile.origin import Origin
 from ...trace.evaluate.connection import connect
 from ...trace.model.packets import Branch
 from ...trace.model.ranges import ANY, intersect, single
@@ -47,7 +48,7 @@ def _health(view: NodeView) -> Iterator[Cause]:
     configured = configuration_of(view.state, view.objects, view.node_name).read("healthport")
     # A FelixConfiguration that was not read may set another port.
     is_port_certain = port == configured.value and (
-        configured.source != "default" or "FelixConfiguration" in kinds_read(view.objects))
+        configured.source is not Origin.DEFAULT or "FelixConfiguration" in kinds_read(view.objects))
     texts = {SILENT: f"Felix does not answer on its health port {port}, so it probably hangs",
              NOT_READY: f"Felix reports that it is not ready{': ' if components else ''}{', '.join(components)}",
              CLOSED: f"calico-node runs, but Felix's health port {port} is closed" if is_port_certain else ""}

@@ -22,14 +22,14 @@ from ...node_state.state import NodeState
 from ...reconcile.context import RunContext
 from ...reconcile.dataplane import DataplanePlan
 from ...reconcile.definition import EarlierRuns
+from ...reconcile.origin import Origin
 from .. import names
 from ..desired import ManagerRules
 from ..options import IPTABLES, NFTABLES, CalicoOptions
 from .rules_on_node import Presence, in_iptables, in_nftables
 from .sources import Setting
 
-_RULES = "rules on the node"
-_DEFAULT = Setting(IPTABLES, "default")
+_DEFAULT = Setting(IPTABLES, Origin.DEFAULT)
 _FIXED = {"enabled": NFTABLES, "disabled": IPTABLES}
 
 
@@ -98,7 +98,7 @@ def observed_dataplane(absent_rules: Callable[[str], ManagerRules], options: Cal
 
 def _last_applied(earlier: EarlierRuns) -> Setting | None:
     applied = earlier.params.get("dataplane")
-    return Setting(NFTABLES if applied == NFTABLES else IPTABLES, "last-applied configuration") if applied else None
+    return Setting(NFTABLES if applied == NFTABLES else IPTABLES, Origin.LAST_APPLIED) if applied else None
 
 
 def _by_priority(context: RunContext, clues: Clues, fixed: Setting | None, last: Setting | None,
@@ -113,7 +113,7 @@ def _by_priority(context: RunContext, clues: Clues, fixed: Setting | None, last:
         if clues.knows_version:
             yield automatic
         if names.TABLE in node.table_names():
-            yield Setting(NFTABLES, _RULES)
+            yield Setting(NFTABLES, Origin.RULES)
     if fixed and (of_felix is None or of_felix.value == fixed.value):
         yield fixed
     yield _only(iptables.of_module, nftables.of_module)
@@ -124,7 +124,7 @@ def _only(is_in_iptables: bool, is_in_nftables: bool) -> Setting | None:
     """Return the dataplane that has some kind of rules, unless both or none have them."""
     if is_in_iptables == is_in_nftables:
         return None
-    return Setting(IPTABLES if is_in_iptables else NFTABLES, _RULES)
+    return Setting(IPTABLES if is_in_iptables else NFTABLES, Origin.RULES)
 
 
 def _fitting_pods(iptables: Presence, nftables: Presence, node: NodeState) -> Setting | None:

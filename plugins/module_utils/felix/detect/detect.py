@@ -24,6 +24,7 @@ from ...netfilter.rules.addresses import family_of
 from ...node_state.state import NodeState
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection, EarlierRuns
+from ...reconcile.origin import Origin
 from .. import names
 from ..desired import ManagerRules
 from ..options import BPF, METADATA_ADDRESS, METADATA_PORT, NFTABLES, CalicoOptions
@@ -88,7 +89,7 @@ def detect(absent_rules: Callable[[str], ManagerRules], options: _Options, conte
     adjustment = adjust(options, settings, context, earlier) if adjust else Adjustment()
     settings.update(adjustment.settings)
     warnings += adjustment.warnings
-    defaulted = [name for name, setting in settings.items() if setting.source == "default"]
+    defaulted = [name for name, setting in settings.items() if setting.source is Origin.DEFAULT]
     refuse_lost_options(options, context, known_objects, defaulted, earlier)
 
     detection = Detection(options.with_detected({"node_name": node_name, **_values(settings)}),
@@ -114,7 +115,8 @@ def _version_and_dataplane(options: CalicoOptions, context: RunContext, configur
     knows_version = True
     if "calico_version" in options.unset:
         version = settings["calico_version"] = _version(configuration, warnings)
-        options, knows_version = options.with_detected({"calico_version": version.value}), version.source != "default"
+        options = options.with_detected({"calico_version": version.value})
+        knows_version = version.source is not Origin.DEFAULT
     if "dataplane" in options.unset:
         settings["dataplane"] = configuration.read("bpfenabled")
         if settings["dataplane"].value != BPF:
@@ -145,7 +147,7 @@ def _with_families(options: _Options, settings: dict[str, Setting], context: Run
     setting = settings.get("families")
     if setting is None:
         return options
-    if setting.source != "default":
+    if setting.source is not Origin.DEFAULT:
         is_local = setting.source in {source.name for source in context.node.read(LOCAL_SOURCES)}
         return replace(options, keeps_ipv6_off=is_local and setting.value == [IPV4])
     shown = families_by_evidence(options, context, earlier, objects, absent)
@@ -164,7 +166,8 @@ def _settings(options: CalicoOptions, configuration: Configuration, node: NodeSt
         is_ignored = options.nftables and name in _ONLY_IPTABLES
         if name in options.unset and entry.parameter:
             settings[name] = (configuration.read(_parameter_for(entry.parameter.name, options, configuration))
-                              if options.supports(entry) and not is_ignored else Setting(entry.default, "default"))
+                              if options.supports(entry) and not is_ignored
+                              else Setting(entry.default, Origin.DEFAULT))
         elif is_ignored and getattr(options, name) != entry.default:
             warnings.append(f"{name}: {short_repr(getattr(options, name))} has no effect in the dataplane nftables")
     return settings
@@ -188,7 +191,7 @@ def _version(configuration: Configuration, warnings: list[str]) -> Setting:
     if version is None:
         warnings.append(f"{source}: {short_repr(text)} is not a version of Calico that is known. The rules of {NEWEST} "
                         "are used. Set calico_version if that is wrong")
-        return Setting(NEWEST, "default")
+        return Setting(NEWEST, Origin.DEFAULT)
     if not text.lstrip("v").startswith(version) and version != NEWEST:
         warnings.append(f"calico_version: Calico {short_repr(text)} is not supported. The rules of {version} are used")
     return Setting(version, source)
@@ -202,14 +205,14 @@ def _families(configuration: Configuration, _options: CalicoOptions, _node: Node
 
 def _enabled(configuration: Configuration, options: CalicoOptions, _node: NodeState) -> Setting:
     """Return whether floating IPs are enabled. The parameter of Felix does not concern those that a task lists."""
-    return Setting(True, "default") if options.cluster is None else configuration.read("floatingips")
+    return Setting(True, Origin.DEFAULT) if options.cluster is None else configuration.read("floatingips")
 
 
 def _forward_check(_configuration: Configuration, _options: CalicoOptions, node: NodeState) -> Setting:
     """Return whether Felix has the chains for IPVS mode, unless it uses the eBPF dataplane."""
     if _IPVS_INTERFACE in node.interfaces():
         return Setting(True, f"interface {_IPVS_INTERFACE}")
-    return Setting(False, "default")
+    return Setting(False, Origin.DEFAULT)
 
 
 def _wireguard(configuration: Configuration, options: CalicoOptions, _node: NodeState) -> Setting:

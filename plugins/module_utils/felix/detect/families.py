@@ -19,6 +19,7 @@ from ...netfilter.nftables.model import NFT_FAMILIES
 from ...netfilter.rules.addresses import family_of
 from ...reconcile.context import RunContext
 from ...reconcile.definition import EarlierRuns
+from ...reconcile.origin import Origin
 from .. import names
 from ..desired import ManagerRules
 from ..module import replaces_other_dataplane
@@ -41,7 +42,7 @@ def families_by_evidence(options: CalicoOptions, context: RunContext, earlier: E
     if _are_of_felix(_chains(options, context, IPV4)):
         setting = WITHOUT_IPV6
     elif earlier.params.get(KEPT_IPV6_OFF):
-        setting = Setting([IPV4], "last-applied configuration")
+        setting = Setting([IPV4], Origin.LAST_APPLIED)
     else:
         return None
     chains = _chains(options, context, IPV6)

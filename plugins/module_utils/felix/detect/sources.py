@@ -15,6 +15,7 @@ from ...messages import short_repr
 from ...netfilter.kernel.programs import FELIX_PROGRAMS, OtherProgram
 from ...node_state.part import Part
 from ...node_state.state import NodeState
+from ...reconcile.origin import Origin
 from ..fields import check_calico_api
 from ..options import PARAMETERS
 from .selector import selects
@@ -44,7 +45,7 @@ class Source(NamedTuple):
 
 
 class Setting(NamedTuple):
-    """The value of a parameter, and the name of the source that sets it."""
+    """The value of a parameter, and what sets it: an ``Origin``, or the name of a file or an object."""
 
     value: Any
     source: str
@@ -79,7 +80,7 @@ class Configuration:
                     raise reader.error(place, text, "is not valid, and Felix does not start with it") from None
                 reader.warn(place, text, f"is not valid. Felix ignores it and uses {short_repr(parameter.default)}")
                 break
-        return Setting(parameter.default, "default")
+        return Setting(parameter.default, Origin.DEFAULT)
 
 
 def _known_parameters(node: NodeState) -> list[Source]:

@@ -15,6 +15,7 @@ from ...cluster.kinds import WORKLOAD_KINDS
 from ...netfilter.kernel.programs import FELIX_PROGRAMS
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection, EarlierRuns
+from ...reconcile.origin import Origin
 from ..definition import calico_module
 from ..desired import ManagerRules
 from ..detect.detect import Adjustment
@@ -75,9 +76,9 @@ def _keep_floating_ips(options: FloatingIPOptions, settings: Mapping[str, Settin
         return Adjustment()
     is_first_run = not earlier.params and "enabled" not in earlier.explicit
     if earlier.params.get("enabled"):
-        source = "last-applied configuration"
-    elif is_first_run and origin == "default" and has_rule(options, context, Sign(FIP_DNAT)):
-        source = "rules on the node"
+        source = Origin.LAST_APPLIED
+    elif is_first_run and origin is Origin.DEFAULT and has_rule(options, context, Sign(FIP_DNAT)):
+        source = Origin.RULES
     else:
         return Adjustment()
     return Adjustment({"enabled": Setting(True, source)}, warnings=[

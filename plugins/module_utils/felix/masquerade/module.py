@@ -14,6 +14,7 @@ from ...cluster.kinds import MissingKindError, describe_missing, kinds_read
 from ...netfilter.model import IPV4
 from ...reconcile.context import RunContext
 from ...reconcile.definition import Detection
+from ...reconcile.origin import Origin
 from .. import names
 from ..definition import calico_module
 from ..desired import ManagerRules
@@ -80,7 +81,7 @@ def needed_kinds(found: Detection[MasqueradeOptions], _read: set[str], context: 
     if found.params.exclusions == POOLS_AND_HOSTS and not found.params.hosts:
         yield "Node"
     # The newest version is the default, and it has another name for this set.
-    is_default = (found.detected or {}).get("calico_version", {}).get("source") == "default"
+    is_default = (found.detected or {}).get("calico_version", {}).get("source") is Origin.DEFAULT
     if is_default and has_rule(found.params, context, Sign(names.NAT_OUTGOING, names.ALL_POOLS, names.ALL_POOLS)):
         yield "ClusterInformation"
 
