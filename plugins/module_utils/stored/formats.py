@@ -35,7 +35,7 @@ def _with_feature_gates(old: Content) -> Content:
 #: Version 3 adds Calico's dataplane ``nftables``, and the markers for its sets.
 #: Version 4 adds ``kept``. It is empty for older files, until their module runs again.
 #: Version 5 adds the option ``feature_gates``.
-#: Version 6 adds ``kept.origins`` of ``kube_nat_chains``.
+#: Version 6 adds ``kept.origins`` of ``kube_nat_chains``, and ``kept.ipv6_off`` of the Calico modules.
 LAST_APPLIED = Format("last-applied configuration", [
     version_1.last_applied, dict, lambda old: {**old, "kept": {}}, _with_feature_gates, version_5.last_applied])
 #: Version 3 adds the parts of the tables ``calico``. In older files they are unknown, so a rollback leaves them.
@@ -47,11 +47,11 @@ ROLLBACK_SNAPSHOT = Format("rollback snapshot", [
 GUARD_RECORD = Format("guard record")
 RUN_HISTORY = Format("run history")
 #: A result is valid only for the code that wrote it, so nothing of an older one is kept.
-CACHED_RESULT = Format("cached result", [lambda _old: {}, lambda _old: {}])
+CACHED_RESULT = Format("cached result", [lambda _old: {}] * 3)
 FOLLOW_OPTIONS = Format("follow options", [version_1.follow_options])
 FOLLOWED_OBJECTS = Format("followed objects")
-#: Files in /run.
-RUNTIME_RECORD = Format("runtime record")
+#: Files in /run. Version 2 adds ``untranslated`` to the selectors of flows, and the origins of options.
+RUNTIME_RECORD = Format("runtime record", [dict])
 #: Snapshots on the controller, and their copies on nodes. Each version only adds kinds and fields.
 #: Version 3 adds the markers of ``cluster/kinds.py``.
 #: Version 4 adds what the checks of the pod network read, and in archives the workloads.
