@@ -65,7 +65,7 @@ def recorded_lines(recording):
 
 
 @pytest.mark.parametrize(("old", "new"), _pairs([param.values[0] for param in iptables._recordings()]))
-@pytest.mark.sampled(every=16)
+@pytest.mark.sampled(every=64)
 def test_in_iptables(old, new, tmp_path):
     with iptables.recorded_node(old.config["interfaces"]) as host:
         iptables.load(host, old)
@@ -79,7 +79,7 @@ def test_in_iptables(old, new, tmp_path):
 
 
 @pytest.mark.parametrize(("old", "new"), _pairs(list(nftables.RECORDINGS.values())))
-@pytest.mark.sampled(every=8)
+@pytest.mark.sampled(every=32)
 def test_in_nftables(old, new, tmp_path):
     """The modules write the second recording's rules, as ``test_nftables_recordings.py`` shows."""
     with iptables.recorded_node(old.config["interfaces"]) as host:

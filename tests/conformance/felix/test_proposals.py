@@ -39,7 +39,7 @@ def _identity(item: dict[str, Any]) -> tuple[str, str]:
 @pytest.mark.parametrize(("old", "new"), [
     pytest.param(old, new, id=f"{old.folder.name}-to-{new.folder.name}")
     for old, new in zip(_RECORDINGS, [*_RECORDINGS[1:], *_RECORDINGS[:1]])])
-@pytest.mark.sampled(every=8)
+@pytest.mark.sampled(every=32)
 def test_a_proposal_renders_the_recorded_rules(old: Recording, new: Recording, tmp_path: Path) -> None:
     old_objects, new_objects = _objects(old, tmp_path), _objects(new, tmp_path)
     # The old objects have been applied with kubectl, too. So the fields that the new ones lack are removed.

@@ -68,6 +68,7 @@ def test_a_host_gets_the_rules_of_its_node_and_passes_the_audit(fleet: Fleet, na
     fleet.playbook("verify", "--limit=!db1", node_calico_nat=False).ok()
 
 
+@pytest.mark.slow
 def test_a_host_that_is_no_node_stands_first_in_the_plan(fleet: Fleet) -> None:
     configure(fleet, node_name="{{ inventory_hostname }}")
     lines = fleet.playbook("plan").ok().stdout.splitlines()

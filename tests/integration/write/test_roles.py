@@ -428,7 +428,7 @@ def test_module_defaults_and_the_defaults_of_another_role_keep_their_rank(fleet:
 def test_the_role_node_applies_the_rules_of_both_roles_once(fleet: Fleet) -> None:
     variables = {"kube_nat_services": [service()], "kube_nat_endpoint_slices": [endpoint_slice("10.244.1.5")],
                  "node_name": "node-1", "node_calico_nat": True, "node_prerequisites": False, "node_persistence": False,
-                 "calico_nat_floating_ip": False, "calico_nat_service_loop_block": False,
+                 "calico_nat_floating_ip": False, "calico_nat_service_loop_block": False, "calico_nat_host_ips": False,
                  "calico_nat_masq_pools": [{"cidr": "10.244.0.0/16", "masquerade": True}]}
     assert fleet.role("node", **variables).ok().changed()
     rules = fleet.nodes["node-1"].save("ipv4")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import fnmatch
+import functools
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -45,6 +46,7 @@ def _imports(path: Path) -> Iterator[str]:
                 yield _PACKAGES.get(top, top.lower())
 
 
+@functools.cache
 def _imported() -> set[str]:
     files = [path for folder in _CONTROLLER_PLUGINS for path in (_TOP / "plugins" / folder).rglob("*.py")]
     return {name for path in files for name in _imports(path)}

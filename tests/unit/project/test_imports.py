@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import ast
+import re
 from pathlib import Path
 
 _PLUGINS = Path(__file__).parents[3] / "plugins"
@@ -19,7 +20,11 @@ def test_imports_are_relative_and_not_in_functions():
     """Packed code has only relative imports. A late import could fail between a write and its undo."""
     late = set()
     for path in _PLUGINS.rglob("*.py"):
-        for node in ast.walk(ast.parse(path.read_text(encoding="utf-8"))):
+        source = path.read_text(encoding="utf-8")
+        # To parse all files takes seconds.
+        if not re.search(r" from \.|(from|import) .*metal\.nodenet", source):
+            continue
+        for node in ast.walk(ast.parse(source)):
             if isinstance(node, (ast.Import, ast.ImportFrom)):
                 assert "metal.nodenet" not in ast.unparse(node), path
             if isinstance(node, ast.FunctionDef) and any(getattr(inner, "level", 0) for inner in ast.walk(node)):
