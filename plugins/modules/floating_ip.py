@@ -56,6 +56,16 @@ options:
         the one with the same external address. O(state=absent) removes a mapping if both addresses match.
       - Options that the task does not set then keep the values that the node has. Those that it sets apply to all
         floating IPs.
+      - The rest of this description also holds for M(metal.nodenet.calico_masq) and
+        M(metal.nodenet.service_loop_block).
+      - If another program has deleted an entry from the rules, or has emptied the module's set or chain, the next task
+        does not restore the entries, but names them in a warning.
+      - The node keeps a record of the last run for entries that the rules cannot show, for example after all rules of
+        an address family were flushed. A rollback restores that record, too.
+      - After a reboot or a flush, the node agent restores the last-applied configuration as it is. So use
+        O(remember=true) in all tasks of a module or in none. It stores all entries as one list, which replaces a
+        stored cluster file, so the module no longer follows the cluster.
+      - After the last entry is removed, the empty chains stay. O(state=absent) with O(exclusive=true) removes them.
     type: bool
     default: true
     version_added: 0.3.0
