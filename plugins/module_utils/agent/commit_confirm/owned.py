@@ -89,13 +89,13 @@ class OwnedState:
         return any(match in rule for one in tables for chains in self.chains(one).values()
                    for rules in chains.values() for rule in rules)
 
-    def _plan_table(self, name: str, before: Table, now: Table, foreign: Collection[str]) -> TablePlan:
+    def _plan_table(self, name: str, before: Table, now: Table, foreign: set[str]) -> TablePlan:
         """``foreign``: owned chains that stay as they are. Those that are new also keep their jumps."""
         removed: dict[str, Sequence[str]] = {chain: rules for chain, rules in before.chains.items()
                                              if self._owns(name, chain) and chain not in foreign}
         added = [chain for chain in now.chains
                  if self._owns(name, chain) and chain not in removed and chain not in foreign]
-        edits, kept_jumps = [], {chain for chain in foreign if chain not in before.chains}
+        edits, kept_jumps = [], foreign - before.chains.keys()
         for shared in self._shared_chains(name).values():
             change = _plan_shared_chain(shared, before, now)
             if change is None or _others_need_jumps(shared, before, now):
@@ -138,10 +138,17 @@ def _filled_by_others(table: str, before: Tables, now: Tables) -> set[str]:
     if felix_names.SET_ENDPOINT_MARK in old and new.get(felix_names.SET_ENDPOINT_MARK):
         chains.add(felix_names.SET_ENDPOINT_MARK)
     had_kubelet = has_kubelet_chains(before)
-    if had_kubelet or has_kubelet_chains(now):
-        # A kubelet that has started since needs these chains, whoever has created them.
-        chains.update(chain for chain in _SHARED_WITH_KUBELET if new.get(chain)
-                      and not (had_kubelet and _all_from_kube_proxy(new[chain])))
+    if not (had_kubelet or has_kubelet_chains(now)):
+        return chains
+    for chain in filter(new.get, _SHARED_WITH_KUBELET):
+        rules = _from_kube_proxy(new[chain])
+        if chain in old:
+            is_foreign = rules == _from_kube_proxy(old[chain])
+        else:
+            # A kubelet that has started since needs the chain, whoever has created it.
+            is_foreign = not had_kubelet or len(rules) < len(new[chain])
+        if is_foreign:
+            chains.add(chain)
     return chains
 
 
@@ -180,5 +187,5 @@ def _changed_ids(old: Sequence[str], new: Sequence[str]) -> Iterator[str]:
     yield from (rule for rule in old if rule not in new and split_id(rule)[0] in bare_new)
 
 
-def _all_from_kube_proxy(rules: Sequence[str]) -> bool:
-    return all(any(part in rule for part in _KUBE_PROXY_PARTS) for rule in rules)
+def _from_kube_proxy(rules: Sequence[str]) -> list[str]:
+    return [rule for rule in rules if any(part in rule for part in _KUBE_PROXY_PARTS)]
