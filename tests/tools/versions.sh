@@ -76,7 +76,8 @@ test_oldest_ansible() (
         change/test_inventory.py \
         change/test_fleet_apply.py::test_plan_apply_verify_heal_restore_roll_back_and_remove \
         change/test_fleet_apply.py::test_probes_run_on_the_node_or_the_controller \
-        diagnose/test_explain.py::test_the_playbook_with_live_unreachable_and_saved_nodes \
+        diagnose/test_explain.py::test_the_playbook_with_live_nodes \
+        diagnose/test_explain.py::test_the_playbook_with_unreachable_and_saved_nodes \
         diagnose/test_fleet_workloads.py::test_the_archive_of_a_cluster_has_its_faults_but_no_secrets \
         write/test_roles.py::test_prerequisites_set_and_keep_the_sysctls \
         follow/test_follow_role.py::test_without_systemd_the_suggested_command_works \

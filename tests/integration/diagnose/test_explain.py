@@ -182,15 +182,23 @@ def test_a_probe_uses_only_pods_of_its_node(hosts: Hosts) -> None:
     assert hosts["node1"].run_module(connection_probe, {**options, "port": 0})["msg"].startswith("port: 0 is not")
 
 
-def test_the_playbook_with_live_unreachable_and_saved_nodes(hosts: Hosts, tmp_path: Path) -> None:
+def _write_inventory(hosts: Hosts, tmp_path: Path) -> None:
     nodes = {f"host{number}": hosts[f"node{number}"] for number in NUMBERS}
     write_inventory(tmp_path, nodes, node_name="node{{ inventory_hostname[-1] }}", ansible_become=False,
                     source="shop/cart", service="default/web2", destination={"of": "another role"},
                     nodenet_cluster_file=str(tmp_path / "cluster.json"))
+
+
+def test_the_playbook_with_live_nodes(hosts: Hosts, tmp_path: Path) -> None:
+    _write_inventory(hosts, tmp_path)
     run = run_playbook(tmp_path, "metal.nodenet.explain", nodenet_connect=True).ok()
     _check(run.flat, "Answer: Yes.", "That agrees", "The variable destination is not used, because service is set")
     assert (run.text.count("(item="), run.text.count("TASK ["), "changed:" in run.text) == (7, 6, False)
 
+
+@pytest.mark.slow
+def test_the_playbook_with_unreachable_and_saved_nodes(hosts: Hosts, tmp_path: Path) -> None:
+    _write_inventory(hosts, tmp_path)
     inventory = tmp_path / "inventory.yml"
     inventory.write_text(inventory.read_text().replace(hosts["node2"].name, "nodenet-test-absent"))
     run_playbook(tmp_path, "metal.nodenet.explain", destination="default/ingress", nodenet_max_nodes=2).failed(
