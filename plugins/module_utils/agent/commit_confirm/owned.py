@@ -91,10 +91,8 @@ class OwnedState:
 
     def _plan_table(self, name: str, before: Table, now: Table, foreign: set[str]) -> TablePlan:
         """``foreign``: owned chains that stay as they are. Those that are new also keep their jumps."""
-        removed: dict[str, Sequence[str]] = {chain: rules for chain, rules in before.chains.items()
-                                             if self._owns(name, chain) and chain not in foreign}
-        added = [chain for chain in now.chains
-                 if self._owns(name, chain) and chain not in removed and chain not in foreign]
+        removed = self._own_chains(name, before, foreign)
+        added = [chain for chain in self._own_chains(name, now, foreign) if chain not in removed]
         edits, kept_jumps = [], foreign - before.chains.keys()
         for shared in self._shared_chains(name).values():
             change = _plan_shared_chain(shared, before, now)
@@ -110,6 +108,10 @@ class OwnedState:
         # Undoing this plan removes the added chains, and restores the removed ones with their old rules.
         return TablePlan(name, [ChainWrite(Chain(chain), None) for chain in added], removed, edits,
                          self._atomic_groups(name))
+
+    def _own_chains(self, name: str, table: Table, foreign: set[str]) -> dict[str, Sequence[str]]:
+        return {chain: rules for chain, rules in table.chains.items()
+                if self._owns(name, chain) and chain not in foreign}
 
     def _plan_jumps(self, name: str, before: Table, now: Table, stale: set[str],
                     kept: Collection[str]) -> Iterator[ForeignChainEdit]:
