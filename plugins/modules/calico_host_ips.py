@@ -163,8 +163,7 @@ plan:
            set_members: {added: 0, changed: 0, removed: 0}, flows: {added: 0, changed: 0, removed: 3}}
 plan_sha256:
   description: Checksum of all changes and of the rules that they replace. It is the same on nodes that change in the
-    same way, and empty if nothing changes. Pass it to O(expect_plan) to apply exactly these changes. It leaves out
-    that a set is created again in an older revision, which affects no packet.
+    same way, and empty if nothing changes. Pass it to O(expect_plan) to apply exactly these changes.
   returned: for O(state=present) and O(state=absent)
   type: str
 stale_flows:

@@ -178,7 +178,9 @@ argument_specs:
         description:
           - CIDRs of the node's addresses that accept connections to node ports.
             With an empty list, all addresses do.
-          - Detected by default, otherwise an empty list.
+          - Detected by default, otherwise an empty list. The task fails if the
+            rules limit node ports to addresses that the node no longer has, and
+            no source tells the CIDRs.
           - V(primary) selects the addresses of the Node object. It needs O(kube_nat_layout=1.31)
             or newer. Together with CIDRs, it needs O(kube_nat_layout=1.37) or newer.
         type: list
