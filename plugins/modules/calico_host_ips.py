@@ -19,6 +19,8 @@ description:
     uses on nodes with kube-proxy in IPVS mode, and the chain C(cali-set-endpoint-mark) if it does not exist. The module
     adds no jump to C(cali-forward-check). Felix does this when it starts. Without the other chains of Felix, the chain
     would drop the traffic of all pods.
+  - A set whose revision calico/node cannot read is created again. That affects no packet, and is not part of
+    RV(plan_sha256).
 extends_documentation_fragment:
   - metal.nodenet.netfilter
   - metal.nodenet.calico
