@@ -80,7 +80,8 @@ argument_specs:
         default: /var/lib/nodenet
       node_families: &node_families
         description:
-          - The address families to manage, V(ipv4) and V(ipv6). By default, all families that the node supports.
+          - The address families to manage. By default, all families that the node supports.
+          - Each item is one of V(ipv4), V(ipv6).
         type: list
         elements: str
       node_backend: &node_backend
