@@ -9,6 +9,7 @@ packets these are. Only the conditions on the destination are used, so the resul
 
 from __future__ import annotations
 
+import re
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from itertools import islice
 from typing import NamedTuple
@@ -21,6 +22,7 @@ from ..model.rules import ACCEPT, NAT_PRIORITIES, NO_MATCH, BaseChain, RuleTable
 
 #: Up to so many addresses are handled together. The time for more grows with the square of their number.
 _MANY_ADDRESSES = 16
+_FELIX_ID = re.compile(r'(?<=cali:)[\w-]{16}(?=[";])')
 
 
 class Destination(NamedTuple):
@@ -82,8 +84,7 @@ class AffectedDestinations:
                 if chain in rehooked:
                     yield table, chain, [""]
                 elif one is not other and list(one) != list(other):
-                    removed, added = changed_rules(one, other)
-                    yield table, chain, [*removed, *added] or _moved(one, other)
+                    yield table, chain, _differing(one, other)
                 if self._changed_sets:
                     yield table, chain, [rule for rule in one if any(name in rule for name in self._changed_sets)]
 
@@ -146,7 +147,7 @@ class AffectedDestinations:
     def _restrict(self, table: str, destination: Destination, rule: str) -> Iterator[Destination]:
         """Yield the part of the destination that a rule matches in one of the rule sets."""
         for model in self._models(table):
-            for found in dict.fromkeys(one.entered for one in _matching(model, rule, destination)):
+            for found in dict.fromkeys(one.entered for one in matching(model, rule, destination)):
                 narrower = Destination(found.destination, found.protocol, found.destination_port, destination.rule)
                 names_it = only(narrower.addresses) is not None or narrower.port != ANY
                 yield narrower._replace(rule=rule) if names_it and narrower != destination else narrower
@@ -156,10 +157,11 @@ class AffectedDestinations:
         for rules in dict.fromkeys(self._sets):
             for table, chain, rule in rules.translations(destination.addresses):
                 for entering in self._enter(table, chain):
-                    translated = [one.packets for one in _matching(rules.models[table], rule, entering)]
+                    translated = [one.packets for one in matching(rules.models[table], rule, entering)]
                     if any(intersect(packets.destination, destination.addresses)
                            and intersect(packets.destination_port, destination.port) for packets in translated):
-                        yield entering
+                        # The rule of a floating IP names the destination itself.
+                        yield from self._restrict(table, entering, rule)
 
     def _separate(self, destination: Destination) -> Iterator[Destination]:
         """Yield a destination. If rules name many of its addresses, yield the rest first, and each of these."""
@@ -175,16 +177,23 @@ class AffectedDestinations:
             yield destination._replace(addresses=single(address))
 
 
-def _matching(model: RuleTable, rule: str, destination: Destination) -> list[Branch]:
+def matching(model: RuleTable, rule: str, destination: Destination) -> list[Branch]:
     """Return the packets that can match a rule, as it leaves them."""
     return [one.branch for compiled in model.compiled(rule)
             for one in compiled.run(Branch(destination.packets, any_history=True)) if one.name != NO_MATCH]
 
 
-def _moved(one: Sequence[str], other: Sequence[str]) -> Sequence[str]:
-    """Return the rules between the first and the last difference of two lists with the same rules."""
-    different = [index for index, (mine, theirs) in enumerate(zip(one, other)) if mine != theirs]
-    return one[different[0]:different[-1] + 1]
+def _differing(before: Sequence[str], after: Sequence[str]) -> Sequence[str]:
+    """Return the rules that only one list has. Without any, return those between the first and the last that moves.
+
+    The id of a rule of Felix depends on all rules above it, so ids are ignored.
+    """
+    old, new = ([_FELIX_ID.sub("", rule) if "cali:" in rule else rule for rule in rules] for rules in (before, after))
+    removed, added = changed_rules(old, new)
+    if removed or added:
+        return [*removed, *added]
+    moved = [index for index, (mine, theirs) in enumerate(zip(old, new)) if mine != theirs]
+    return old[moved[0]:moved[-1] + 1] if moved else []
 
 
 def _largest(destinations: Collection[Destination]) -> list[Destination]:

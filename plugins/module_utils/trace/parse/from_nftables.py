@@ -85,12 +85,15 @@ class NftablesTable:
         return self._expanded
 
     def expand(self, rule: str) -> Iterator[str]:
-        """Yield one rule for each element of the named sets in a rule."""
-        parts, start, count = [], 0, 1
+        """Yield one rule for each element of the named sets in a rule.
+
+        A negated set cannot be divided. A rule with one stays whole, because each copy would have all its elements.
+        """
+        parts, start, count, stays_whole = [], 0, 1, "!= @" in rule
         for found in _NAMED_SET.finditer(rule):
             if found[2] in self._sets and not self._sets[found[2]].is_dynamic:
                 elements = sorted(element_text(*one) for one in self._sets[found[2]].elements.items())
-                if found[1] or count * len(elements) > _MOST_EXPANDED:
+                if stays_whole or count * len(elements) > _MOST_EXPANDED:
                     elements = [", ".join(elements)]
                 parts.append([f"{rule[start:found.end()]} {{ {one} }}" for one in elements])
                 start, count = found.end(), count * len(elements)
