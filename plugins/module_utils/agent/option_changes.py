@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
+from ..reconcile.origin import Origin
 from .last_applied import Configuration
 
 #: Objects of the cluster, and options that only say how a run works.
@@ -17,18 +18,21 @@ _NOT_LISTED = frozenset((
 _FIRST = ("mode", "dataplane", "backend")
 
 
-def option_changes(stored: Configuration, new: Configuration,
-                   observed: Mapping[str, tuple[Any, Any]]) -> list[dict[str, Any]]:
+def option_changes(stored: Configuration, new: Configuration, observed: Mapping[str, tuple[Any, Any]],
+                   detected: Mapping[str, Mapping[str, Any]]) -> list[dict[str, Any]]:
     """Return name, old and new value of each option that changes and whose old value is known, the mode first.
 
     ``stored``: the last-applied configuration that ``new`` replaces. ``observed``: old and new values that the node
-    itself shows. They win, because the rules may be newer than the stored configuration.
+    itself shows. They win, because the rules may be newer than the stored configuration. ``detected``: that result.
     """
     before, after = stored.params or {}, new.params or {}
     values = {name: (before[name], after[name]) for name in before.keys() & after.keys() - _NOT_LISTED}
     if not before.get("node_name"):
         # It was the host name of that time.
         values.pop("node_name", None)
+    if detected.get("enabled", {}).get("source") == Origin.DEFAULT:
+        # Nobody has set it. Its default depends on whether the floating IPs come from the task or from the cluster.
+        values.pop("enabled", None)
     old_backend, new_backend = _backends(stored), _backends(new)
     if old_backend and new_backend and old_backend != new_backend:
         values["backend"] = old_backend, new_backend

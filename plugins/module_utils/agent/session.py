@@ -145,7 +145,8 @@ class _Session:
         # Runs that store no configuration may have changed the rules since the last one was stored.
         replaced = self._stored if self._options.remember else Configuration(self._module.name, None)
         observed = self._module.observed_changes(self._params, self._context.node, result.plans)
-        return result._replace(option_changes=option_changes(replaced, self._configuration, observed) or None)
+        changes = option_changes(replaced, self._configuration, observed, self._detection.detected or {})
+        return result._replace(option_changes=changes or None)
 
     def _commit(self, result: RunResult) -> None:
         """Store and record a run whose desired state the node has. If this fails, its writes are undone."""
