@@ -11,6 +11,9 @@ from typing import NamedTuple
 from ..groups import Group
 from ..traffic import Change, Outcome, View
 
+#: With more frontends, the lines of a picture cross too often.
+_MAX_DRAWN = 3
+
 
 class Frontend(NamedTuple):
     """An address and port, and the sources whose connections to it change in the same way."""
@@ -37,6 +40,12 @@ class ServiceChange(NamedTuple):
     frontends: Sequence[Frontend]
     #: Those of them that are red.
     red_effects: Sequence[str] = ()
+
+    @property
+    def fans_out(self) -> bool:
+        """Whether a picture is clearer than the table: few frontends lead to several receivers."""
+        return len(self.frontends) <= _MAX_DRAWN and any(
+            len(outcomes) > 1 for frontend in self.frontends for outcomes in (frontend.before, frontend.after))
 
 
 def service_changes(groups: Iterable[Group], view: View) -> list[ServiceChange]:
